@@ -293,7 +293,7 @@ func (c *forwarder) send(u *inflight) {
 	m, isFirst := u.message, u.sendSeq == 0
 	c.sendCount++
 	u.sendSeq, u.held.accepted = c.sendCount, u.session.held.accepted.Load()
-	u.held.isConfirmed.Store(false)
+	u.held.sent.Store(u.sendSeq)
 	u.doneCalled.Store(false)
 	if c.outstanding.Load() == 0 {
 		c.progress.begin()

@@ -44,14 +44,16 @@ type destination struct {
 
 // heldState is what heldMessages knows about a message.
 type heldState struct {
-	accepted    uint64      // heldMessages.accepted when the message was last sent
-	isConfirmed atomic.Bool // by the remote system, since then
+	accepted  uint64        // heldMessages.accepted when the message was last sent
+	sent      atomic.Uint64 // its sendSeq, for the target's goroutines
+	confirmed atomic.Uint64 // its sendSeq when the remote system confirmed it
 
 	// Guarded by heldMessages.mu.
 	destination *destination
-	isRetried   bool           // it is in the inbox or with the target
-	refusal     *blame.Refusal // the last one that the remote system gave for this message
-	since       uint64         // its sendSeq when it was first held
+	isRetried   bool   // it is in the inbox or with the target
+	refusedBy   uint64 // the destination that last refused this message itself
+	refused     uint64 // its sendSeq then, or 0
+	since       uint64 // its sendSeq when it was first held
 }
 
 // waitsBehind implements blame.Bridge.Behind.

@@ -2,36 +2,42 @@ package bridge
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/linnetmq/linnet/internal/blame"
 )
 
-// This file decides which held messages become dead letters. The only evidence is a message that the remote system has
-// confirmed between two refusals. If it went to the same destination, the refused message's content may be at fault; see
-// blame.Refusal.Blames. If it went anywhere, the destination fails alone, so this is no outage.
+// This file decides which held messages become dead letters. The only evidence is a message that was sent after a refusal, and
+// that the remote system has confirmed before the next. If it went to the same destination, the refused message's content may
+// be at fault. If it went anywhere, the destination fails alone, so this is no outage.
 
 // maxWrongNames bounds heldMessages.wrong, since clients may choose the names.
 const maxWrongNames = 10_000
 
 // confirm implements blame.Bridge.Confirm.
-func confirm(message any) {
-	if m, _ := message.(*Message); m.inflight != nil {
-		m.inflight.held.isConfirmed.Store(true)
+func confirm(message any) uint64 {
+	m, _ := message.(*Message)
+	if m.inflight == nil {
+		return 0
 	}
+	sent := m.inflight.held.sent.Load()
+	m.inflight.held.confirmed.Store(sent)
+	return sent
 }
 
 // recordAccepted records a message that the target has finished without an error.
 func (h *heldMessages) recordAccepted(u *inflight) {
-	if u.held.isConfirmed.Load() && u.sendSeq > h.accepted.Load() { // a race can only make it too low, which delays a dead letter
-		h.accepted.Store(u.sendSeq)
+	if sent := u.held.confirmed.Load(); sent > h.accepted.Load() { // a race can only make it too low, which delays a dead letter
+		h.accepted.Store(sent)
 	}
 }
 
 // judge records the remote system's refusal of a held message, and reports whether that message is at fault: for its content,
 // or because its name fails alone and has never worked. The caller holds h.mu.
 func (h *heldMessages) judge(u *inflight, r *blame.Refusal) bool {
-	d, byContent := u.held.destination, r.Blames(u.held.refusal)
-	d.refusal.Err, d.refusal.ByContent, u.held.refusal = r.Err, r.ByContent, r
+	d, isRefusedAgain := u.held.destination, u.held.refused != 0 && u.held.refusedBy == r.Destination
+	byContent := r.ByContent && isRefusedAgain && u.held.refused < r.Accepted
+	d.refusal.Err, d.refusal.ByContent, u.held.refusedBy, u.held.refused = r.Err, r.ByContent, r.Destination, u.sendSeq
 	d.since = cmp.Or(d.since, u.sendSeq)
 	d.failsAlone = d.failsAlone || d.since < u.held.accepted || !r.Worked && h.wrong[r.Destination]
 	isWrong := d.failsAlone && !r.Worked
@@ -44,8 +50,8 @@ func (h *heldMessages) judge(u *inflight, r *blame.Refusal) bool {
 	return byContent || isWrong
 }
 
-// takeDeadLetters removes the messages that become dead letters now that u is held: u if it is at fault, or else those that
-// crowd its destination, oldest first. The caller holds the lock.
+// takeDeadLetters removes the messages that become dead letters now that u is held: u if it is at fault, or else its
+// destination's oldest ones, to make room. The caller holds the lock.
 func (c *forwarder) takeDeadLetters(u *inflight, r *blame.Refusal) (dead []*inflight) {
 	h, d := &u.session.held, u.held.destination
 	if !r.Unsent && h.judge(u, r) && (c.admit(u, r.Err) || u.held.since < h.accepted.Load()) { // see applyStreak
@@ -53,13 +59,12 @@ func (c *forwarder) takeDeadLetters(u *inflight, r *blame.Refusal) (dead []*infl
 		return []*inflight{u}
 	}
 	room := c.probeWindow() / 2 // the other half is for the messages of working destinations
-	if d.isOpen || !h.exceedsShare(d, room) || !d.failsAlone && h.mayBeOutage() {
-		return nil
-	}
-	for i := 0; i < len(d.queue) && h.exceedsShare(d, room); {
-		switch x := d.queue[i]; {
-		case x.held.isRetried:
-			i++
+	for _, x := range slices.Clone(d.queue[:h.excess(d, room)]) {
+		switch {
+		case x.held.isRetried: // its result decides
+		case r.ByContent && x.held.refused == 0: // the refusal of another message says nothing about this one
+			x.held.isRetried = true
+			c.inbox.push(x)
 		case c.admit(x, r.Err):
 			h.remove(x, false)
 			dead = append(dead, x)
@@ -70,18 +75,20 @@ func (c *forwarder) takeDeadLetters(u *inflight, r *blame.Refusal) (dead []*infl
 	return dead
 }
 
-// exceedsShare reports whether the held messages need more than room, and d has more than an equal share of it. The caller
-// holds h.mu.
-func (h *heldMessages) exceedsShare(d *destination, room int) bool {
-	return int(h.count.Load()) > room && len(d.queue)*len(h.destinations) > room
-}
-
-// mayBeOutage reports whether a destination that has worked is refused, and has not failed alone. The caller holds h.mu.
-func (h *heldMessages) mayBeOutage() bool {
-	for _, d := range h.destinations {
-		if d.refusal.Worked && !d.failsAlone {
-			return true
+// excess returns by how many messages a destination exceeds its equal share of room, if that is too small for all. A name that
+// has worked shares it only with others that have. There is no excess during what may be an outage. The caller holds h.mu.
+func (h *heldMessages) excess(d *destination, room int) int {
+	if d.isOpen || int(h.count.Load()) <= room {
+		return 0
+	}
+	names, messages := 0, 0
+	for _, other := range h.destinations {
+		if mayBeOutage := other.refusal.Worked && !other.failsAlone; mayBeOutage && !d.failsAlone {
+			return 0
+		}
+		if other.refusal.Worked || !d.refusal.Worked {
+			names, messages = names+1, messages+len(other.queue)
 		}
 	}
-	return false
+	return max(0, min(messages-room, len(d.queue)-room/names))
 }

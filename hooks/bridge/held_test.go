@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/internal/blame"
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -26,6 +27,7 @@ import (
 type remote struct {
 	byContent bool          // it has the same error for a destination and for a bad message
 	gatesLate bool          // its target calls Behind when it transmits a message, not in Send
+	twoPhase  bool          // a success takes longer than a refusal, as with QoS 2
 	latency   time.Duration // for each message
 	lateness  time.Duration // the longest delay of a result
 
@@ -68,7 +70,7 @@ type attempt struct {
 	at       time.Time
 }
 
-// remoteTarget follows the protocol of package blame. It reports results late, but in order for each destination.
+// remoteTarget follows the protocol of package blame. It reports results late, but in order for each destination, except with twoPhase.
 type remoteTarget struct {
 	*remote
 	link    bridge.Link
@@ -142,7 +144,7 @@ func (x *remoteTarget) run() {
 			case <-online:
 			}
 			x.transmit(r)
-			<-time.After(x.latency)
+			retry.Wait(x.stop, x.latency)
 		}
 	}
 }
@@ -164,7 +166,9 @@ func (x *remoteTarget) transmit(r *request) {
 		x.arrive(r)
 	}
 	due := slices.MaxFunc([]time.Time{now.Add(time.Duration(x.random.Int64N(int64(x.lateness)))), x.due[f.name]}, time.Time.Compare)
-	x.due[f.name] = due.Add(time.Microsecond)
+	if x.due[f.name] = due.Add(time.Microsecond); accepted && x.twoPhase {
+		due = due.Add(x.lateness)
+	}
 	x.running.Go(func() {
 		select {
 		case <-x.stop:
@@ -351,16 +355,20 @@ func (h *destinationHistory) checkDeadLetters() {
 		h.t.Fatal(err)
 	}
 	for _, f := range fresh {
+		isNew, alone := !h.hasWorked(f.name, f.dead), failsAlone(h.attempts, f.name, f.dead)
 		queued, ofName := 0, map[string]int{}
 		for _, other := range h.messages {
-			if other.isQueued(f.dead) && other.name != unconfirmed {
+			competes := other.name != unconfirmed && (isNew || h.hasWorked(other.name, f.dead))
+			if competes && other.isQueued(f.dead) {
 				queued++
 				ofName[other.name]++
 			}
 		}
 		half := h.limit() / 2
 		crowded := queued > half && ofName[f.name]*len(ofName) > half
-		isNew, alone := !h.hasWorked(f.name, f.dead), failsAlone(h.attempts, f.name, f.dead)
+		if h.byContent && !slices.ContainsFunc(h.attempts, func(a attempt) bool { return a.fate == f }) {
+			h.t.Fatalf("dead-lettered without an attempt: %+v", f)
+		}
 		isAtFault := f.bad || isNew && alone || h.byContent && alone && h.acceptedSince(f)
 		if makesRoom := crowded && (isNew || alone); !isAtFault && !makesRoom {
 			h.t.Fatalf("dead-lettered among the queued messages %v: %+v", ofName, f)
@@ -431,8 +439,9 @@ func TestDestinationHistories(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r, names := rand.New(rand.NewPCG(seed, 1)), []string{"a", "b", "c", "d"}
+				byContent := r.IntN(4) == 0
 				h := startHistory(t, &remote{
-					byContent: r.IntN(4) == 0, gatesLate: r.IntN(2) == 0, random: rand.New(rand.NewPCG(seed, 2)),
+					byContent: byContent, twoPhase: byContent && seed%2 == 0, gatesLate: r.IntN(2) == 0, random: rand.New(rand.NewPCG(seed, 2)),
 					latency: pick(r, time.Microsecond, 10*time.Millisecond), lateness: pick(r, time.Millisecond, 40*time.Millisecond),
 				}, bridge.Options{Window: pick(r, 1, 5, 100, 120)})
 				for _, name := range names[:r.IntN(len(names)+1)] {
@@ -535,6 +544,38 @@ func TestRefusedDestinations(t *testing.T) {
 			h.publish("a", 20, false)
 			h.settle()
 			h.expect(0, 25)
+		},
+		"a burst behind bad content": func(h *destinationHistory) {
+			h.target.names.ByContent, h.byContent = true, true
+			h.publish("a", 1, true)
+			h.settle()
+			h.publish("a", 300, false)
+			h.settle()
+			h.expect(0, 1)
+		},
+		"late confirmations are no evidence": func(h *destinationHistory) {
+			h.target.names.ByContent, h.byContent, h.twoPhase, h.lateness = true, true, true, 40*time.Millisecond
+			h.publish("a", 30, false)
+			pass(15*time.Millisecond + time.Microsecond)
+			h.setMissing(true, "a")
+			h.settle()
+			h.expect(14, 0)
+		},
+		"many new names displace no other name's messages": func(h *destinationHistory) {
+			h.publish("a", 1, false)
+			h.settle()
+			h.setMissing(true, "a")
+			h.publish("a", 15, false)
+			h.publish("b", 1, false)
+			h.settle()
+			for i := range 200 {
+				h.setMissing(true, strconv.Itoa(i))
+				h.publish(strconv.Itoa(i), 1, false)
+			}
+			h.settle()
+			h.publish("b", 1, false)
+			h.settle()
+			h.expect(15, 200)
 		},
 		"a flood displaces no other name's messages": func(h *destinationHistory) {
 			h.publish("a", 1, false)

@@ -44,15 +44,16 @@ func (d *Destinations) Accepted(name string, message any) {
 	if d == nil {
 		return
 	}
-	d.record.add(hash(d.scope, name))
+	var position uint64
 	if bridge := d.record.bridge.Load(); bridge != nil {
-		bridge.Confirm(message)
+		position = bridge.Confirm(message)
 	}
+	d.record.add(hash(d.scope, name), position)
 }
 
 // HasWorked reports whether a destination has ever accepted a message.
 func (d *Destinations) HasWorked(name string) bool {
-	return d != nil && d.record.count(hash(d.scope, name)) > 0
+	return d != nil && d.record.last(hash(d.scope, name)) > 0
 }
 
 // Judge returns what to do with a message that a destination has refused. Without a bridge, nothing can hold it, so it is
@@ -71,22 +72,15 @@ func (d *Destinations) Judge(name string) Verdict {
 type Refusal struct {
 	Err         error
 	Destination uint64
-	Worked      bool // the destination has accepted a message before
-	ByContent   bool // see Destinations
-	Unsent      bool // the message only waits behind others
-
-	accepted uint64 // how many messages the destination has accepted
+	Accepted    uint64 // the highest position of a message that the destination has accepted; see Bridge
+	Worked      bool   // the destination has accepted a message before
+	ByContent   bool   // see Destinations
+	Unsent      bool   // the message only waits behind others
 }
 
 func (r *Refusal) Error() string { return r.Err.Error() }
 
 func (r *Refusal) Unwrap() error { return r.Err }
-
-// Blames reports whether a message's content is at fault, because its destination has accepted another one since the
-// message's previous refusal, which may be nil.
-func (r *Refusal) Blames(previous *Refusal) bool {
-	return previous != nil && r.ByContent && !r.Unsent && previous.Destination == r.Destination && previous.accepted != r.accepted
-}
 
 // RefusalOf returns the Refusal in an error, or nil.
 func RefusalOf(err error) *Refusal {
@@ -97,14 +91,15 @@ func RefusalOf(err error) *Refusal {
 // Refusal returns the error for the verdict Hold.
 func (d *Destinations) Refusal(name string, err error) error {
 	id := hash(d.scope, name)
-	accepted := d.record.count(id)
-	return &Refusal{Err: err, Destination: id, Worked: accepted > 0, ByContent: d.ByContent, accepted: accepted}
+	accepted := d.record.last(id)
+	return &Refusal{Err: err, Destination: id, Accepted: accepted, Worked: accepted > 0, ByContent: d.ByContent}
 }
 
 // Bridge is the bridge's side of Behind and Accepted.
 type Bridge struct {
-	Behind  func(message any, destination uint64) error
-	Confirm func(message any)
+	Behind func(message any, destination uint64) error
+	// Confirm returns the message's position among those that this Bridge has sent, from 1.
+	Confirm func(message any) uint64
 }
 
 // Behind returns the error with which a target returns a *bridge.Message unsent, because the bridge holds earlier ones for its

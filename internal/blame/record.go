@@ -15,7 +15,7 @@ type Record struct {
 	bridge atomic.Pointer[Bridge]
 
 	mu       sync.Mutex
-	accepted map[uint64]uint64 // how many messages; a stored destination starts at 1
+	accepted map[uint64]uint64 // the highest position of a message, or 1 if it is unknown
 	unsaved  map[uint64]bool   // true if it was added, false if it was removed; nil unless the Record is stored
 }
 
@@ -31,7 +31,14 @@ func Of(link any) *Record {
 }
 
 // SetBridge declares that the bridge holds the messages that fail with a Refusal.
-func (r *Record) SetBridge(b *Bridge) { r.bridge.Store(b) }
+func (r *Record) SetBridge(b *Bridge) {
+	r.bridge.Store(b)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id := range r.accepted {
+		r.accepted[id] = 1 // the positions begin again
+	}
+}
 
 // Load sets the stored destinations, and starts to track changes for Save.
 func (r *Record) Load(ids []uint64) {
@@ -64,13 +71,13 @@ func (r *Record) Save(write func(changes map[uint64]bool) error) error {
 	return nil
 }
 
-func (r *Record) count(id uint64) uint64 {
+func (r *Record) last(id uint64) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.accepted[id]
 }
 
-func (r *Record) add(id uint64) {
+func (r *Record) add(id, position uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := r.accepted[id]
@@ -80,7 +87,7 @@ func (r *Record) add(id uint64) {
 	if r.accepted == nil {
 		r.accepted = map[uint64]uint64{}
 	}
-	if r.accepted[id] = n + 1; n == 0 && r.unsaved != nil {
+	if r.accepted[id] = max(n, position, 1); n == 0 && r.unsaved != nil {
 		r.unsaved[id] = true
 	}
 }
