@@ -29,6 +29,10 @@ type heldMessages struct {
 	shown        *destination    // the one that the status names; nil unless one is worth reporting
 	pauses       retry.Backoff
 	timer        *time.Timer // nil unless a retry is scheduled
+
+	// Owned by sendLoop.
+	round  []*inflight // the retries that are not in the inbox yet
+	trying []*inflight // those that may be in the inbox or with the target
 }
 
 // destination is a destination with held messages.
@@ -50,7 +54,7 @@ type heldState struct {
 
 	// Guarded by heldMessages.mu.
 	destination *destination
-	isRetried   bool   // it is in the inbox or with the target
+	isRetried   bool   // it is in the round, in the inbox or with the target
 	refusedBy   uint64 // the destination that last refused this message itself
 	refused     uint64 // its sendSeq then, or 0
 	since       uint64 // its sendSeq when it was first held

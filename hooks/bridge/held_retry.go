@@ -14,6 +14,8 @@ const (
 	maxRetryPause = 5 * time.Second
 	// maxFullRetryPause is the longest time between retries of all messages, if the first one's content may be at fault.
 	maxFullRetryPause = 40 * time.Second
+	// maxTrying is how many retries a new message may have to wait for.
+	maxTrying = 100
 )
 
 // scheduleRetry makes sendLoop call retryHeld after a pause. The caller holds h.mu.
@@ -36,21 +38,24 @@ func (c *forwarder) retryHeld() {
 		c.inbox.merge(h.takeOpen())
 		c.reportHeld()
 	}
-	if !h.due.Load() {
+	if !h.due.Load() && len(h.round) == 0 {
 		return
 	}
-	var again []*inflight
 	h.mu.Lock()
-	h.due.Store(false)
-	h.timer = nil
-	c.scheduleRetry(h)
-	for _, d := range h.destinations {
-		again = d.appendRetries(again)
+	defer h.mu.Unlock()
+	h.trying = slices.DeleteFunc(h.trying, func(u *inflight) bool { return !u.held.isRetried || u.held.destination == nil })
+	if h.due.Swap(false) {
+		h.timer = nil
+		c.scheduleRetry(h)
+		left := len(h.round)
+		for _, d := range h.destinations {
+			h.round = d.appendRetries(h.round)
+		}
+		slices.SortFunc(h.round[left:], byArrival)
 	}
-	h.mu.Unlock()
-	slices.SortFunc(again, byArrival)
-	for _, u := range again {
-		c.inbox.push(u) // at the end, so that many refused destinations cannot starve the others
+	for len(h.round) > 0 && len(h.trying) < maxTrying {
+		c.inbox.push(h.round[0])
+		h.trying, h.round = append(h.trying, h.round[0]), h.round[1:]
 	}
 }
 
@@ -59,6 +64,10 @@ func (h *heldMessages) takeOpen() (all []*inflight) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.opened.Store(false)
+	h.round = slices.DeleteFunc(h.round, func(u *inflight) bool {
+		u.held.isRetried = !u.held.destination.isOpen
+		return !u.held.isRetried
+	})
 	for _, d := range h.destinations {
 		if !d.isOpen {
 			continue

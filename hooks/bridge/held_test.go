@@ -621,6 +621,35 @@ func TestRefusedDestinations(t *testing.T) {
 	}
 }
 
+// On a slow link, other messages wait for at most 100 retries of a large backlog.
+func TestRetriesTakeTurns(t *testing.T) {
+	t.Parallel()
+	for _, names := range []int{1, 900} {
+		synctest.Test(t, func(t *testing.T) {
+			h := startHistory(t, &remote{byContent: true, latency: 100 * time.Millisecond}, bridge.Options{Window: 2000})
+			for i := range names {
+				h.publish(strconv.Itoa(i), 1, false)
+			}
+			pass(2 * time.Minute)
+			for i := range 900 {
+				h.setMissing(true, strconv.Itoa(i%names))
+				h.publish(strconv.Itoa(i%names), 1, false)
+			}
+			pass(2 * time.Minute)
+			for range 20 {
+				h.publish("other", 1, false)
+				pass(11 * time.Second)
+				h.expect(900, 0)
+			}
+			for i := range names {
+				h.setMissing(false, strconv.Itoa(i))
+			}
+			pass(2 * time.Minute)
+			h.expect(0, 0)
+		})
+	}
+}
+
 // A full dead-letter queue discards nothing in an outage, and does not delay the recovery.
 func TestRefusedDestinationsFillTheDeadLetterQueue(t *testing.T) {
 	t.Parallel()
