@@ -48,10 +48,10 @@ type Tracker struct {
 
 	mu       sync.Mutex
 	version  packets.Version
-	accepted bool  // a CONNACK has followed the ticket
-	stopped  bool  // it has given up, or was closed
-	copied   int32 // the size of the copies in requests and aliases
-	connect  []byte
+	accepted bool   // a CONNACK has followed the ticket
+	stopped  bool   // it has given up, or was closed
+	copied   int32  // the size of the copies in requests and aliases
+	connect  string // unlike a slice, it keeps a Tracker within 192 bytes
 	ticket   []byte
 
 	// The client's retained messages with QoS 0 for the current leader, and how many of them that has stored.
@@ -87,7 +87,7 @@ func (t *Tracker) Close() (hadTicket bool) {
 func (t *Tracker) stopLocked() {
 	t.release(int(t.copied))
 	t.stopped, t.in, t.out = true, splitter{}, splitter{}
-	t.connect, t.ticket, t.requests, t.deliveries, t.aliases = nil, nil, nil, nil, nil
+	t.connect, t.ticket, t.requests, t.deliveries, t.aliases = "", nil, nil, nil, nil
 }
 
 func (t *Tracker) reserve(n int) bool {
@@ -152,7 +152,7 @@ func throughPacketID(p packet) int {
 
 func (t *Tracker) clientPacket(p packet) (ok bool) {
 	kind, id := p.kind(), uint16At(p.body(), 0)
-	if (t.connect == nil) != (kind == packets.TypeConnect) {
+	if (t.connect == "") != (kind == packets.TypeConnect) {
 		return false
 	}
 	switch kind {
@@ -161,7 +161,7 @@ func (t *Tracker) clientPacket(p packet) (ok bool) {
 		if p.size > MaxConnect || at >= len(p.body()) {
 			return false
 		}
-		t.connect, t.version = bytes.Clone(p.bytes), packets.Version(p.body()[at]&0x7f) // bridges set the highest bit
+		t.connect, t.version = string(p.bytes), packets.Version(p.body()[at]&0x7f) // bridges set the highest bit
 	case packets.TypePublish:
 		return t.clientPublish(p)
 	case packets.TypePuback, packets.TypePubrec, packets.TypePubcomp:
@@ -370,7 +370,7 @@ func (t *Tracker) Resume() (r *Request, repeat []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.retained, t.stored = 0, 0
-	r = &Request{Ticket: bytes.Clone(t.ticket), Connect: t.connect, Aliases: maps.Clone(t.aliases), Deliveries: slices.Clone(t.deliveries)}
+	r = &Request{Ticket: bytes.Clone(t.ticket), Connect: []byte(t.connect), Aliases: maps.Clone(t.aliases), Deliveries: slices.Clone(t.deliveries)}
 	for i, unanswered := range t.requests {
 		t.requests[i].retainedBefore = 0
 		repeat = append(repeat, unanswered.packet...)
