@@ -87,6 +87,9 @@ func TestValuesDuringAResumeEndWithTheCurrentOne(t *testing.T) {
 // A slow subscriber's connection is kept through failovers in the middle of its download, while values of every QoS are written.
 // Apart from repeats, a topic's values arrive in order, and the subscriber ends with the retained ones. Until the first
 // failover, nothing passes the download.
+//
+// As after a reconnect, a QoS 1 message may be repeated after a later QoS 2 message, which must not be [MQTT-4.3.3-6].
+// Only that repeat may be a topic's last message.
 func TestKeptConnectionHistoriesOfDownloads(t *testing.T) {
 	for _, seed := range need.Seeds(t, 10, 40, 1000) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
@@ -116,6 +119,7 @@ func runDownloadHistory(t *testing.T, r *rand.Rand) {
 	client.Subscribe("t/#", 2)
 
 	current, newest, seen := map[string]int{}, map[string]int{}, map[int]bool{}
+	hasQoS2 := map[int]bool{}
 	hasLive, hasFailedOver := false, false
 	receive := func(limit int) {
 		for ; limit > 0 && !maps.Equal(current, retained); limit-- {
@@ -127,7 +131,10 @@ func runDownloadHistory(t *testing.T, r *rand.Rand) {
 			if pk.Retain && hasLive && !hasFailedOver {
 				t.Fatalf("retained message %d came after a live one", n)
 			}
-			current[pk.Topic], newest[pk.Topic], seen[n] = n, max(n, newest[pk.Topic]), true
+			if isRepeatAfterQoS2 := pk.QoS == 1 && seen[n] && hasQoS2[current[pk.Topic]]; !isRepeatAfterQoS2 {
+				current[pk.Topic] = n
+			}
+			newest[pk.Topic], seen[n], hasQoS2[n] = max(n, newest[pk.Topic]), true, pk.QoS == 2
 			hasLive = hasLive || !pk.Retain
 		}
 	}
