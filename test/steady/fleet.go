@@ -350,12 +350,24 @@ func (f *Fleet) checkRetained() error {
 		has := lastValues(s.Client)
 		for topic, current := range lastValues(probe) {
 			overtakes := strings.HasSuffix(topic, "mixed") && (s.qos == 2 || s.qos == 1 && s.connect.Version == packets.V5) // also without a fault
-			if s.lateState.Load() && s.IsOpen() && !overtakes && has[topic] < current {
+			if s.lateState.Load() && s.IsOpen() && !overtakes && has[topic] < current && !f.awaitsResend(topic, current-1) {
 				return fmt.Errorf("%s is left with value %d of %s instead of %d", s.ID(), has[topic]-1, topic, current-1)
 			}
 		}
 	}
 	return nil
+}
+
+// awaitsResend reports whether a publisher was closed before it had the PUBACK for a message. That may be retained without having
+// been queued, until the publisher resends it [MQTT-4.4.0-1]. These publishers never reconnect.
+func (f *Fleet) awaitsResend(topic string, n int) bool {
+	return slices.ContainsFunc(f.publishers, func(p *publisher) bool {
+		if p.IsOpen() || n >= len(p.messages) {
+			return false
+		}
+		m := p.messages[n]
+		return m.topic == topic && m.qos > 0 && !m.acknowledged.Load()
+	})
 }
 
 // checkPublishedState checks that the broker has the last retained values of each publisher that is still connected, and
