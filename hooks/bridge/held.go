@@ -187,6 +187,9 @@ func (c *forwarder) finishHeld(u *inflight, err error) {
 		return
 	}
 	h.mu.Lock()
+	if d := u.held.destination; err == nil && d != nil && !d.isOpen {
+		d.forgetRefusalsAfter(u)
+	}
 	h.remove(u, !errors.Is(err, ErrExpired))
 	h.mu.Unlock()
 	if u.held.since != 0 {

@@ -32,6 +32,15 @@ func (h *heldMessages) recordAccepted(u *inflight) {
 	}
 }
 
+// forgetRefusalsAfter is called when a held message has been accepted. The destination may have been repaired, so the messages
+// behind it start over. The caller holds heldMessages.mu.
+func (d *destination) forgetRefusalsAfter(u *inflight) {
+	i, _ := slices.BinarySearchFunc(d.queue, u, byArrival)
+	for _, later := range d.queue[i+1:] {
+		later.held.refused = 0
+	}
+}
+
 // judge records the remote system's refusal of a held message, and reports whether that message is at fault: for its content,
 // or because its name fails alone and has never worked. The caller holds h.mu.
 func (h *heldMessages) judge(u *inflight, r *blame.Refusal) bool {

@@ -41,7 +41,6 @@ type remote struct {
 	worked   map[string]time.Time // when the bridge first heard of a success
 	started  int                  // the attempts before the bridge last began to read its queue
 	restarts int
-	problems []string
 }
 
 // unconfirmed is the name of messages that the target sends without asking for a result, as with QoS 0.
@@ -53,6 +52,8 @@ type fate struct {
 	bad             bool
 	published, dead time.Time
 	confirmed       time.Time // when the bridge heard of the arrival; a restart may come first
+	held            time.Time // when it was first refused, or put behind a refused one
+	passed          time.Time // when its first arrival was let through
 	arrivals        int
 	last            *bridge.Message
 	overtakenBy     *fate
@@ -86,6 +87,7 @@ type request struct {
 	message  *bridge.Message
 	done     func(error)
 	fate     *fate
+	passed   time.Time
 	informed bool // it was let through although the bridge knew of a refusal
 }
 
@@ -123,7 +125,8 @@ func (x *remote) forget() {
 
 func (x *remoteTarget) passes(r *request) bool {
 	err := x.names.Behind(r.fate.name, r.message)
-	if r.informed = x.heard[r.fate.name]; err != nil {
+	if r.passed, r.informed = time.Now(), x.heard[r.fate.name]; err != nil {
+		r.fate.held = cmp.Or(r.fate.held, r.passed)
 		r.done(err)
 	}
 	return err == nil
@@ -183,9 +186,7 @@ func (x *remote) arrive(r *request) {
 	if f.arrivals++; f.arrivals > 1 {
 		return
 	}
-	if f.overtakenBy != nil {
-		x.problems = append(x.problems, fmt.Sprintf("%+v was overtaken by %+v", f, f.overtakenBy))
-	}
+	f.passed = r.passed
 	for _, earlier := range x.messages[:slices.Index(x.messages, f)] {
 		if earlier.name == f.name && earlier.arrivals == 0 && r.informed && !x.byContent {
 			earlier.overtakenBy = f
@@ -199,6 +200,9 @@ func (x *remoteTarget) report(r *request, accepted bool) {
 	name := r.fate.name
 	if x.closed {
 		return
+	}
+	if !accepted {
+		r.fate.held = cmp.Or(r.fate.held, time.Now())
 	}
 	if x.heard[name] = !accepted && r.fate.last == r.message; accepted {
 		x.worked[name], r.fate.confirmed = cmp.Or(x.worked[name], time.Now()), time.Now()
@@ -334,10 +338,20 @@ func (h *destinationHistory) settle() {
 	}
 	for _, f := range h.messages {
 		repeats += max(0, f.arrivals-1)
+		if by := f.overtakenBy; f.arrivals > 0 && by != nil && h.wasHolding(f.name, by.passed) {
+			h.t.Fatalf("%+v was overtaken by %+v", f, by)
+		}
 	}
-	if repeats > h.restarts*h.limit() || len(h.problems) > 0 {
-		h.t.Fatalf("%d repeats after %d restarts; %q", repeats, h.restarts, h.problems)
+	if repeats > h.restarts*h.limit() {
+		h.t.Fatalf("%d repeats after %d restarts", repeats, h.restarts)
 	}
+}
+
+// wasHolding reports whether a refusal of a name was still in effect. It ends when its messages are dead letters.
+func (x *remote) wasHolding(name string, at time.Time) bool {
+	return slices.ContainsFunc(x.messages, func(f *fate) bool {
+		return f.name == name && !f.held.IsZero() && !f.held.After(at) && f.isQueued(at)
+	})
 }
 
 func (h *destinationHistory) checkDeadLetters() {
@@ -552,6 +566,23 @@ func TestRefusedDestinations(t *testing.T) {
 			h.publish("a", 300, false)
 			h.settle()
 			h.expect(0, 1)
+		},
+		"a second outage is not bad content": func(h *destinationHistory) {
+			h.target.names.ByContent, h.byContent = true, true
+			h.publish("a", 1, false)
+			h.settle()
+			h.setMissing(true, "a")
+			h.publish("a", 30, false)
+			h.settle()
+			h.setMissing(false, "a")
+			for h.bridge.Status().Waiting == 30 {
+				pass(time.Millisecond)
+			}
+			h.setMissing(true, "a")
+			h.settle()
+			h.setMissing(false, "a")
+			h.settle()
+			h.expect(0, 0)
 		},
 		"late confirmations are no evidence": func(h *destinationHistory) {
 			h.target.names.ByContent, h.byContent, h.twoPhase, h.lateness = true, true, true, 40*time.Millisecond
