@@ -183,7 +183,7 @@ func (p Part) WarnOfMissingUsers(log *slog.Logger, path string, content []byte) 
 		return
 	}
 	names := slices.Sorted(maps.Keys(missing))
-	log.Warn("a password file lacks users from the API, who can still log in, and are written to it again", "file", path,
+	log.Warn("a password file lacks users from run-time changes, who can still log in, and are written to it again", "file", path,
 		"users", names[:min(len(names), maxNamedUsers)], "count", len(names),
 		"cure", `to remove one, run "linnet users delete NAME"; to discard all run-time changes, run "linnet config reset --to-files"`)
 }

@@ -91,7 +91,7 @@ var items = []item{
 	},
 	{
 		release: "0.8", name: "users added at run time", find: usersAddedAtRunTime,
-		text: "a user who was added by hand after the API had changed the password file counts as the API's, and comes back when a file without " +
+		text: "a user who was added by hand after the API had changed the password file counts as the API's, and stays when a file without " +
 			`the broker's comment replaces it; to remove such a user, run "linnet users delete NAME"`,
 	},
 	{
