@@ -56,6 +56,9 @@ func (o options) withGroups(ctx context.Context, programs []string, n int, measu
 
 // start starts n data nodes and the edge nodes, and waits until one of them serves. The group must be stopped even after an error.
 func (g *group) start(ctx context.Context, n int) (err error) {
+	if g.program, err = filepath.Abs(g.program); err != nil { // the nodes run in their own directory
+		return err
+	}
 	if g.dir, err = os.MkdirTemp("", "linnet-cluster"); err != nil {
 		return err
 	}
