@@ -55,10 +55,10 @@ upgrade: ## replace the broker while 10,000 clients are connected: make upgrade 
 	$(GO) run ./test/crash/upgrade $(UPGRADEFLAGS)
 
 restart: ## measure the start time with 1,000,000 retained messages and 100,000 sessions
-	LINNET_LONG=1 $(GO) test -count 1 -run TestRestart -v ./test/crash
+	LINNET_LONG=1 $(GO) test -count 1 -run 'TestRestart$$' -v ./test/crash
 
 failover: ## measure the outage after a cluster leader is killed, with a small and a large store
-	LINNET_LONG=1 $(GO) test -count 1 -run TestFailover -v ./test/crash
+	LINNET_LONG=1 $(GO) test -count 1 -run 'TestFailover$$' -v ./test/crash
 
 regression: ## compare the instructions per message and connection with the last release, or with RELEASED=commit; needs valgrind
 	rm -rf bin/regression
