@@ -324,7 +324,7 @@ func selectCases(all []testCase, list string) ([]testCase, error) {
 	}
 	chosen := make([]bool, len(all))
 	for want := range strings.SplitSeq(list, ";") {
-		found := false
+		found := want == featurePart
 		for i, c := range all {
 			if c.Config.Pattern == want || strings.HasPrefix(c.Name+"$", want) || isOnPage(want, c.Name) {
 				found, chosen[i] = true, true

@@ -102,6 +102,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	if !o.page {
 		err = o.measure(ctx, report, chosen, brokers, stderr)
+		if err == nil && includesFeatures(o.cases) {
+			err = report.measureFeatures(ctx, &o, stderr)
+		}
 	}
 	if len(report.Results) == 0 {
 		return err

@@ -150,7 +150,7 @@ func (r *report) page(plots []string) []byte {
 		}
 		fmt.Fprintf(&b, "## %s\n\n%s\n\n", s.title, s.about)
 		writeTable(&b, rows)
-		fmt.Fprintf(&b, "`go run ./bench/compare -out DIR -cases %s`\n\n", s.selector())
+		fmt.Fprintf(&b, "`%s`\n\n", commandFor(s.selector()))
 		if s.notes && r.notes != "" {
 			fmt.Fprintf(&b, "%s\n\n", strings.TrimSpace(r.notes))
 		}
@@ -228,16 +228,19 @@ func (r *report) medianCell(broker string, c *testCase, col column) string {
 
 // comparisonCell returns a broker's median and its noise.
 func (r *report) comparisonCell(broker string, c *testCase, col column) string {
-	text := r.medianCell(broker, c, col)
-	v, _ := r.median(broker, c.Name, col)
+	return r.medianCell(broker, c, col) + r.noise(r.values(broker, c.Name, col), col)
+}
+
+// noise returns what follows the median of sorted values: their range, and their number if that is less than usual.
+func (r *report) noise(all []float64, col column) (text string) {
+	v, _ := medianOf(all)
 	if v <= 0 {
-		return text
+		return ""
 	}
-	all := r.values(broker, c.Name, col)
 	if low, high := slices.Min(all), slices.Max(all); high-low > 2*v { // more than ±100%
-		text += fmt.Sprintf(", from %s to %s", col.text(low), col.text(high))
+		text = fmt.Sprintf(", from %s to %s", col.text(low), col.text(high))
 	} else if len(all) > 1 {
-		text += fmt.Sprintf(" ±%.0f%%", 50*(high-low)/v)
+		text = fmt.Sprintf(" ±%.0f%%", 50*(high-low)/v)
 	}
 	if len(all) < r.usualRuns() {
 		text += fmt.Sprintf(", n=%d", len(all))

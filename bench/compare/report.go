@@ -25,6 +25,7 @@ type report struct {
 	Versions map[string]string `json:"versions"`
 	Duration string            `json:"duration"`
 	Results  []measurement     `json:"results"`
+	Outputs  []output          `json:"outputs,omitempty"`
 
 	cases   []testCase // all defined cases
 	brokers []broker   // all defined brokers
@@ -131,7 +132,11 @@ func (r *report) values(broker, name string, c column) (all []float64) {
 
 // median returns the median of the values, and whether there was one.
 func (r *report) median(broker, name string, c column) (float64, bool) {
-	values := r.values(broker, name, c)
+	return medianOf(r.values(broker, name, c))
+}
+
+// medianOf returns the median of sorted values, and whether there was one.
+func medianOf(values []float64) (float64, bool) {
 	n := len(values)
 	if n == 0 {
 		return 0, false

@@ -1,6 +1,9 @@
 package main
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // section is one table of the page.
 type section struct {
@@ -77,12 +80,31 @@ var sections = []section{
 	},
 }
 
-// selector is the value of -cases that measures the section.
-func (s *section) selector() string { return "page/" + s.id }
+// Values of -cases: everything that is published, and the part of it that other commands measure.
+const (
+	wholePage   = "page"
+	featurePart = wholePage + "/features"
+)
 
-// isOnPage reports whether a case is in the part of the page that a value of -cases selects.
+// selector is the value of -cases that measures the section.
+func (s *section) selector() string { return wholePage + "/" + s.id }
+
+// commandFor returns the command that measures some cases without replacing the published results.
+func commandFor(cases string) string { return "go run ./bench/compare -out DIR -cases " + cases }
+
+// isOnPage reports whether a case is in the part of the published results that a value of -cases selects.
 func isOnPage(part, name string) bool {
+	isUnsynced := slices.ContainsFunc(durableLoads, func(l durableLoad) bool { return l.unsyncedCaseName() == name })
+	if part == wholePage && isUnsynced {
+		return true
+	}
 	return slices.ContainsFunc(sections, func(s section) bool {
-		return (part == "page" || part == s.selector()) && slices.ContainsFunc(s.rows, func(row pageRow) bool { return row.name == name })
+		return (part == wholePage || part == s.selector()) && slices.ContainsFunc(s.rows, func(row pageRow) bool { return row.name == name })
 	})
+}
+
+// includesFeatures reports whether a value of -cases selects the commands in features.go.
+func includesFeatures(list string) bool {
+	parts := strings.Split(list, ";")
+	return list == "" || slices.Contains(parts, wholePage) || slices.Contains(parts, featurePart)
 }
