@@ -1,32 +1,26 @@
 package main
 
-// The pages that have the tables.
-const (
-	featuresPage = "docs/reference/benchmarks-features.md"
-	sizingPage   = "docs/scale/sizing.md"
-)
-
 // Divisors for the rows.
 const (
 	thousand = 1e3
 	million  = 1e6
 )
 
-// features are the tables of the feature benchmarks and of the sizing guide that other commands measure.
+// features are the tables of the feature benchmarks.
 var features = []feature{
-	{featuresPage, "history", []string{"CPU time added by a history", "Percent"}, []command{
+	{"history", []string{"CPU time added by a history", "Percent"}, []command{
 		{"go run ./bench/history -kept 0 -sent 100000", []outputRow{
 			{label: "500 publishers send single messages", pattern: `(?s)from 500 publishers.*?median: (\S+) %`},
 			{label: "10 publishers have 64 in flight each", pattern: `(?s)from 10 publishers.*?median: (\S+) %`},
 		}},
 	}},
-	{featuresPage, "tenants", []string{"CPU µs per message", "Without tenants", "With tenants", "With quotas"}, []command{
+	{"tenants", []string{"CPU µs per message", "Without tenants", "With tenants", "With quotas"}, []command{
 		{"go run ./bench/tenants -rounds 1", []outputRow{
 			tenantsRow("Single messages, QoS 1", "QoS 1, 1 per write"),
 			tenantsRow("Batches of 100, QoS 1", "QoS 1, 100 per write"),
 		}},
 	}},
-	{featuresPage, "rules", []string{"Rules", "CPU µs per message"}, []command{
+	{"rules", []string{"Rules", "CPU µs per message"}, []command{
 		{"go run ./bench/rules", []outputRow{
 			rulesRow("None", "no rule"),
 			rulesRow("100 on other topics", "100 on other topics"),
@@ -35,14 +29,14 @@ var features = []feature{
 			rulesRow("One that publishes", "1 that publishes"),
 		}},
 	}},
-	{featuresPage, "consumers", []string{"Queue", "Drained per second", "CPU µs per drained message", "Peak memory in MB when full", "After the drain"}, []command{
+	{"consumers", []string{"Queue", "Drained per second", "CPU µs per drained message", "Peak memory in MB when full", "After the drain"}, []command{
 		{"go run ./bench/consumers", []outputRow{
 			consumersRow("A durable session", "session"),
 			consumersRow("A group of four workers", "group"),
 			consumersRow("An ordered group of four", "ordered"),
 		}},
 	}},
-	{featuresPage, "outcomes", []string{"Rule", "CPU µs per command"}, []command{
+	{"outcomes", []string{"Rule", "CPU µs per command"}, []command{
 		{"go run ./bench/outcomes", []outputRow{
 			{label: "None", pattern: `^no rule +(\S+)`},
 			{label: "On other topics", pattern: `^other topics +(\S+)`},
@@ -50,7 +44,7 @@ var features = []feature{
 			{label: "Both events, with a JSON receipt for each command that is stored, published and delivered", pattern: `^all outcomes +(\S+)`},
 		}},
 	}},
-	{featuresPage, "forwarding", []string{"CPU µs per message", "Forwarded immediately", "Forwarded from a backlog"}, []command{
+	{"forwarding", []string{"CPU µs per message", "Forwarded immediately", "Forwarded from a backlog"}, []command{
 		{`go run ./bench/bridge -mosquitto "$(command -v mosquitto)"`, []outputRow{
 			bridgeRow("Linnet to Kafka", "Linnet to Kafka"),
 			bridgeRow("Linnet to MQTT", "Linnet to MQTT"),
@@ -58,18 +52,18 @@ var features = []feature{
 			bridgeRow("Mosquitto to MQTT, without persistence", "Mosquitto to MQTT"),
 		}},
 	}},
-	{featuresPage, "logins", []string{"Backend", "Uncached logins per second"}, []command{
+	{"logins", []string{"Backend", "Uncached logins per second"}, []command{
 		{"go test -run - -bench BenchmarkLogin ./hooks/auth", []outputRow{
 			loginsRow("PostgreSQL", "/postgresql"), loginsRow("MySQL", "/mysql"), loginsRow("Redis", "/redis"), loginsRow("HTTP", "/http"),
 		}},
 		{"go test -run - -bench BenchmarkLogin ./cmd/linnet/internal/identity/ldapauth", []outputRow{loginsRow("OpenLDAP over `ldaps`", "")}},
 	}},
-	{featuresPage, "hashes", []string{"Hash, with Linnet's parameters", "Milliseconds per password"}, []command{
+	{"hashes", []string{"Hash, with Linnet's parameters", "Milliseconds per password"}, []command{
 		{"go test -run - -bench BenchmarkVerify ./hooks/auth/passwd", []outputRow{
 			millisecondsRow("Argon2id", "Verify/argon2id"), millisecondsRow("PBKDF2", "Verify/pbkdf2-sha512"), millisecondsRow("bcrypt", "Verify/bcrypt"),
 		}},
 	}},
-	{featuresPage, "restart", []string{"Case", "Seconds", "CPU ms per client"}, []command{
+	{"restart", []string{"Case", "Seconds", "CPU ms per client"}, []command{
 		{"make restart", []outputRow{
 			{"A broker with 100,000 sessions and 1,000,000 retained messages resumes the first session after a `kill -9`", `first session resumed after (\S+)`, million},
 		}},
@@ -79,7 +73,7 @@ var features = []feature{
 			{label: "The same clients then reconnect to its two remaining nodes", pattern: `election \+ (\S+) s, (\S+) ms`},
 		}},
 	}},
-	{featuresPage, "simulation", []string{"Phase", "Seconds", "Leader's CPU seconds", "Its memory in MB afterward", "p99 latency in ms"}, []command{
+	{"simulation", []string{"Phase", "Seconds", "Leader's CPU seconds", "Its memory in MB afterward", "p99 latency in ms"}, []command{
 		{"go run ./bench/fleet -devices 100000 ./linnet", []outputRow{
 			phaseRow("All connect and subscribe for the first time", "connect"),
 			phaseRow("Garbage collection", "gc"),
@@ -90,33 +84,33 @@ var features = []feature{
 			phaseRow("Backup", "backup"),
 		}},
 	}},
-	{featuresPage, "leader", []string{"Seconds", "Old leader stops", "New leader serves", "Pause", "Then, until all are resumed"}, []command{
+	{"leader", []string{"Seconds", "Old leader stops", "New leader serves", "Pause", "Then, until all are resumed"}, []command{
 		{"go run ./bench/fleet -keep -anonymous -devices 100000 -rate 200 ./linnet", changeRows("100,000")},
 		{"go run ./bench/fleet -keep -anonymous -devices 500000 -rate 50 ./linnet", changeRows("500,000")},
 	}},
-	{featuresPage, "nodes", []string{"Cost", "Single broker", "Leader", "Both followers", "Edge node"}, []command{
+	{"nodes", []string{"Cost", "Single broker", "Leader", "Both followers", "Edge node"}, []command{
 		{"go run ./bench/cluster -devices -traffic qos1,durable,idle -rate 5000 -messages 25000 -rounds 1 ./linnet", []outputRow{
 			{label: "CPU µs per QoS 1 message", pattern: `qos1: .* broker (\S+), leader (\S+) .*() edge nodes (\S+)`},
 			{label: "The same, to durable sessions", pattern: `durable: .* broker (\S+), leader (\S+) .* followers (\S+), edge nodes (\S+)`},
 			{label: "Resident bytes per idle client, right after it connects", pattern: `idle client: single broker (\S+), leader (\S+),() edge nodes (\S+)`},
 		}},
 	}},
-	{featuresPage, "checksums", []string{"Work", "Milliseconds"}, []command{
+	{"checksums", []string{"Work", "Milliseconds"}, []command{
 		{"go test -run - -bench Checksum ./cmd/linnet/internal/replication/cluster", []outputRow{millisecondsRow("A full round on one node", "Checksum")}},
 	}},
-	{featuresPage, "quic", []string{"Milliseconds, with a round trip of 100", "Connect, publish, disconnect", "Median latency", "p90", "p99"}, []command{
+	{"quic", []string{"Milliseconds, with a round trip of 100", "Connect, publish, disconnect", "Median latency", "p90", "p99"}, []command{
 		{"sudo bench/lossy/lossy.py ./linnet 20 0 10", []outputRow{
 			lossRow("TLS without loss", "0 % . mqtts"), lossRow("QUIC without loss", "0 % . quic"),
 			lossRow("TLS with 10% loss in each direction", "10 % . mqtts"), lossRow("QUIC with the same loss", "10 % . quic"),
 		}},
 	}},
-	{sizingPage, "peaks", []string{"With a limit of 64 MiB", "Peak anonymous memory in MiB"}, []command{
+	{"peaks", []string{"With a limit of 64 MiB", "Peak anonymous memory in MiB"}, []command{
 		{"scripts/acceptance-smallbox.sh", []outputRow{
 			{label: "A burst of 144,000 retained messages", pattern: `aging: .* (\d+) MiB`},
 			{label: "All devices log in over TLS with Argon2id passwords, during a backup and requests from the dashboard", pattern: `at once: .* (\d+) MiB`},
 		}},
 	}},
-	{sizingPage, "writes", []string{"Without a memory limit", "MB written per day", "Anonymous memory in MB", "Data directory in MB"}, []command{
+	{"writes", []string{"Without a memory limit", "MB written per day", "Anonymous memory in MB", "Data directory in MB"}, []command{
 		{"sudo bench/writes/writes.sh ./linnet", []outputRow{
 			writesRow("No clients", "idle"), writesRow("A home at QoS 0", "qos0"), writesRow("A home at QoS 1", "qos1"),
 			writesRow("The same with [`durability: os`](../guides/configuration.md#single-board-computer)", "qos1-os"),

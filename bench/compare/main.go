@@ -100,11 +100,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if !o.page {
+	if !o.page && len(chosen) > 0 {
 		err = o.measure(ctx, report, chosen, brokers, stderr)
-		if err == nil && includesFeatures(o.cases) {
-			err = report.measureFeatures(ctx, &o, stderr)
-		}
+	}
+	if !o.page && err == nil && includesFeatures(o.cases) {
+		err = report.measureFeatures(ctx, &o, stderr)
 	}
 	if len(report.Results) == 0 {
 		return err

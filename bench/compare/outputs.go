@@ -18,7 +18,7 @@ import (
 
 // feature is a table that compares Linnet with itself.
 type feature struct {
-	page, id string
+	id       string
 	head     []string
 	commands []command
 }
@@ -36,11 +36,20 @@ type outputRow struct {
 	divisor        float64
 }
 
+// featureRun holds the results of all features. They can be measured on another day than the comparison.
+type featureRun struct {
+	Date    string   `json:"date"`
+	Machine string   `json:"machine"`
+	Commit  string   `json:"commit"`
+	Outputs []output `json:"outputs"`
+}
+
 // output is what one run of a command printed.
 type output struct {
 	Command string   `json:"command"`
 	Run     int      `json:"run"`
 	Lines   []string `json:"lines"`
+	Error   string   `json:"error,omitempty"`
 }
 
 // cells returns the row's figures by column.
@@ -68,13 +77,16 @@ func (row *outputRow) cells(o *output) (map[int]float64, error) {
 
 // outputsOf returns the recorded runs of a command.
 func (r *report) outputsOf(line string) []output {
-	return slices.DeleteFunc(slices.Clone(r.Outputs), func(o output) bool { return o.Command != line })
+	return slices.DeleteFunc(slices.Clone(r.Features.Outputs), func(o output) bool { return o.Command != line })
 }
 
 // measureFeatures builds ./linnet, and runs the commands of all features.
 func (r *report) measureFeatures(ctx context.Context, o *options, progress io.Writer) error {
 	if _, err := runInShell(ctx, "go build ./cmd/linnet", progress); err != nil {
 		return err
+	}
+	if len(r.Features.Outputs) == 0 {
+		r.Features = featureRun{Date: today(), Machine: machine(), Commit: commit()}
 	}
 	var commands []command
 	for i := range features {
@@ -83,8 +95,8 @@ func (r *report) measureFeatures(ctx context.Context, o *options, progress io.Wr
 	return r.measureCommands(ctx, commands, o, progress)
 }
 
-// measureCommands performs the missing runs of the commands, and saves the results after each. A run that fails is not
-// recorded, so that -resume repeats it, and does not stop the others.
+// measureCommands performs the missing runs of the commands, and saves the results after each. A run that fails is
+// recorded as such, and does not stop the others.
 func (r *report) measureCommands(ctx context.Context, commands []command, o *options, progress io.Writer) (failures error) {
 	for run := 1; run <= o.runs; run++ {
 		for _, c := range commands {
@@ -97,10 +109,9 @@ func (r *report) measureCommands(ctx context.Context, commands []command, o *opt
 				return ctx.Err()
 			}
 			if err != nil {
-				failures = errors.Join(failures, err)
-				continue
+				printed.Error, failures = err.Error(), errors.Join(failures, err)
 			}
-			r.Outputs = append(r.Outputs, printed)
+			r.Features.Outputs = append(r.Features.Outputs, printed)
 			if err := r.save(o.out); err != nil {
 				return err
 			}
@@ -129,7 +140,7 @@ func runInShell(ctx context.Context, line string, progress io.Writer) ([]string,
 	out, err := cmd.Output()
 	printf(progress, "%s", out)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", line, err)
+		err = fmt.Errorf("%s: %w", line, err)
 	}
-	return strings.FieldsFunc(string(out), func(r rune) bool { return r == '\n' || r == '\r' }), nil
+	return strings.FieldsFunc(string(out), func(r rune) bool { return r == '\n' || r == '\r' }), err
 }

@@ -37,26 +37,27 @@ func TestCellsOfAnOutput(t *testing.T) {
 	}
 }
 
-func TestFailedCommandsAreRepeatedOnResume(t *testing.T) {
+func TestFailedRunsAreShownAndNotRepeated(t *testing.T) {
 	t.Parallel()
 	need.Unix(t, "sh")
-	o, r := &options{runs: 2, out: t.TempDir()}, &report{}
+	o, r := &options{out: t.TempDir()}, &report{}
 	file := filepath.Join(o.out, "figure")
-	rows := []outputRow{{pattern: `^took (\d+)`}}
-	commands := []command{{"cat '" + file + "'", rows}, {"echo took 1", rows}}
-	for _, step := range []struct {
-		content, says string
-		recorded      int
-	}{{"", "exit status", 2}, {"skipped", "printed nothing", 2}, {"took 2", "", 4}} {
-		if step.content != "" {
-			if err := os.WriteFile(file, []byte(step.content), 0o600); err != nil {
-				t.Fatal(err)
-			}
+	f := feature{head: []string{"Case", "Time"}, commands: []command{{". '" + file + "'", []outputRow{{label: "Row", pattern: `^took (\d+)`}}}}}
+	for _, step := range []struct{ script, says string }{
+		{"echo took 900; exit 1", "exit status"}, {"echo skipped", "printed nothing"}, {"echo took 9", ""}, {"echo took 11", ""},
+	} {
+		if err := os.WriteFile(file, []byte(step.script), 0o600); err != nil {
+			t.Fatal(err)
 		}
-		err := r.measureCommands(t.Context(), commands, o, io.Discard)
-		if len(r.Outputs) != step.recorded || (err == nil) != (step.says == "") || err != nil && !strings.Contains(err.Error(), step.says) {
-			t.Fatalf("with %q: %d runs and %v, want %d and %q", step.content, len(r.Outputs), err, step.recorded, step.says)
+		o.runs++ // as with -resume
+		err := r.measureCommands(t.Context(), f.commands, o, io.Discard)
+		if (err == nil) != (step.says == "") || err != nil && !strings.Contains(err.Error(), step.says) {
+			t.Fatalf("%s: got %v, want %q", step.script, err, step.says)
 		}
+	}
+	q, err := r.featureQuote(&f)
+	if want := "| Row (**2 of 4 runs failed**) | 10 ±10% |"; err != nil || !strings.Contains(string(q.text()), want) {
+		t.Errorf("got %v and a table without %q:\n%s", err, want, q.text())
 	}
 }
 

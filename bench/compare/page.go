@@ -80,13 +80,9 @@ func (r *report) files(dir string) (map[string][]byte, error) {
 	if filepath.Clean(dir) != filepath.FromSlash(publishedDir) {
 		return files, nil
 	}
-	for path, rows := range map[string][][]string{"README.md": r.headlines(), "docs/scale/sizing.md": r.workloads()} {
-		var err error
-		if files[path], err = withTable(path, rows); err != nil {
-			return nil, err
-		}
-	}
-	return files, nil
+	quoting, err := r.quotingPages()
+	maps.Copy(files, quoting)
+	return files, err
 }
 
 // plots are all plots by file name.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 )
@@ -63,9 +64,39 @@ func TestPublishedResultsAreOneCompleteRun(t *testing.T) {
 			}
 		}
 	}
+	for _, f := range features {
+		for _, c := range f.commands {
+			if n := len(r.outputsOf(c.line)); n < 3 {
+				t.Errorf("%s has %d runs, want three", c.line, n)
+			}
+		}
+	}
 	for _, quoted := range headlineRows {
 		if !slices.ContainsFunc(shown, func(row pageRow) bool { return row.name == quoted.name && row.column == quoted.column }) {
 			t.Errorf("the README has %q, but the page does not", quoted.label)
+		}
+	}
+}
+
+// Settings are written in KiB and MiB, and measurements in these units.
+var measuredFigure = regexp.MustCompile(`\d[ \n](ns|µs|ms|KB|MB|GB|times)\b|\d% (more|less)|\d{2},\d{3} (stored )?messages`)
+
+func TestPagesQuoteResultsOnlyInTheirTables(t *testing.T) {
+	r := publishedReport(t)
+	quotes, err := r.quotes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages, err := r.quotingPages()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, q := range quotes {
+		pages[q.page] = bytes.Replace(pages[q.page], q.text(), nil, 1)
+	}
+	for path, text := range pages {
+		for _, figure := range measuredFigure.FindAll(text, -1) {
+			t.Errorf("%s has %q outside its generated tables; measure it in the published run, or link to a table", path, figure)
 		}
 	}
 }

@@ -3,17 +3,85 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 )
 
-// The README and the sizing guide each quote the published results in one table, which this file writes.
+// Other pages quote the published results only in tables, which this file writes.
 
 const (
 	publishedDir = "docs/benchmarks"
-	// tableMark is the paragraph before such a table.
-	tableMark = "<!-- \"go run ./bench/compare -page\" writes this table; do not edit. -->\n\n"
+	sizingPage   = "docs/scale/sizing.md"
+	featuresPage = "docs/reference/benchmarks-features.md"
 )
+
+// quote is a table of results in a handwritten page.
+type quote struct {
+	page, id string
+	rows     [][]string
+	commands []string // those that measure the rows
+}
+
+// mark returns the paragraph that precedes the table and its commands.
+func (q *quote) mark() string {
+	return fmt.Sprintf("<!-- %s: \"go run ./bench/compare -page\" writes this; do not edit. -->\n\n", q.id)
+}
+
+// text returns three paragraphs: the mark, the table and the commands.
+func (q *quote) text() []byte {
+	b := bytes.NewBufferString(q.mark())
+	writeTable(b, q.rows)
+	bullet := ""
+	if len(q.commands) > 1 {
+		bullet = "- "
+	}
+	for _, line := range q.commands {
+		fmt.Fprintf(b, "%s`%s`\n", bullet, line)
+	}
+	b.WriteByte('\n')
+	return b.Bytes()
+}
+
+// quotes returns the tables of all handwritten pages.
+func (r *report) quotes() ([]quote, error) {
+	all := []quote{
+		{"README.md", "headlines", r.headlines(), []string{commandFor(wholePage)}},
+		{sizingPage, "workloads", r.workloads(), []string{commandFor(fleetSection.selector())}},
+		{featuresPage, "run", [][]string{{"Date", "Commit", "Host"}, {r.Features.Date, r.Features.Commit, r.Features.Machine}}, []string{commandFor(featurePart)}},
+	}
+	for i := range features {
+		q, err := r.featureQuote(&features[i])
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, q)
+	}
+	return all, nil
+}
+
+// quotingPages returns the handwritten pages by path, with their tables replaced.
+func (r *report) quotingPages() (map[string][]byte, error) {
+	quotes, err := r.quotes()
+	if err != nil {
+		return nil, err
+	}
+	pages := map[string][]byte{}
+	for _, q := range quotes {
+		if pages[q.page] == nil {
+			if pages[q.page], err = os.ReadFile(q.page); err != nil {
+				return nil, err
+			}
+		}
+		before, old, found := bytes.Cut(pages[q.page], []byte(q.mark()))
+		paragraphs := bytes.SplitN(old, []byte("\n\n"), 3)
+		if !found || len(paragraphs) < 3 {
+			return nil, fmt.Errorf("%s needs the line %q, followed by a table, its commands and further text", q.page, q.mark())
+		}
+		pages[q.page] = slices.Concat(before, q.text(), paragraphs[2])
+	}
+	return pages, nil
+}
 
 // headlineRows are the rows of the README. Each is also on the page.
 var headlineRows = []pageRow{
@@ -66,23 +134,54 @@ func (r *report) workloads() [][]string {
 	return rows
 }
 
+// featureQuote returns a feature's table.
+func (r *report) featureQuote(f *feature) (quote, error) {
+	q := quote{page: featuresPage, id: f.id, rows: [][]string{f.head}}
+	for _, c := range f.commands {
+		q.commands = append(q.commands, c.line)
+		runs, failures := r.outputsOf(c.line), ""
+		completed := slices.DeleteFunc(slices.Clone(runs), func(o output) bool { return o.Error != "" })
+		if failed := len(runs) - len(completed); failed > 0 {
+			failures = fmt.Sprintf(" (**%d of %d runs failed**)", failed, len(runs))
+		}
+		for _, row := range c.rows {
+			columns := make([][]float64, len(f.head)-1)
+			for _, o := range completed {
+				cells, err := row.cells(&o)
+				if err != nil {
+					return q, err
+				}
+				for i, v := range cells {
+					columns[i] = append(columns[i], v)
+				}
+			}
+			texts := []string{row.label + failures}
+			for _, values := range columns {
+				texts = append(texts, r.featureCell(slices.Sorted(slices.Values(values))))
+			}
+			q.rows = append(q.rows, texts)
+		}
+	}
+	return q, nil
+}
+
+// featureCell returns the median of sorted values, and its noise.
+func (r *report) featureCell(values []float64) string {
+	col := column{format: "%.2f"}
+	if !slices.ContainsFunc(values, func(v float64) bool { return v != math.Trunc(v) }) {
+		col.format = "%.0f" // the command printed no decimals
+	}
+	switch v, measured := medianOf(values); {
+	case !measured:
+		return ""
+	case v <= 0: // a difference of two measurements
+		return col.text(v)
+	default:
+		return col.rounded(v) + r.noise(values, col)
+	}
+}
+
 // caseNamed returns a case. Its name is a constant of this program.
 func (r *report) caseNamed(name string) *testCase {
 	return &r.cases[slices.IndexFunc(r.cases, func(c testCase) bool { return c.Name == name })]
-}
-
-// withTable returns a Markdown file in which the table after tableMark is replaced.
-func withTable(path string, rows [][]string) ([]byte, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	before, table, found := bytes.Cut(text, []byte(tableMark))
-	if !found {
-		return nil, fmt.Errorf("%s needs the line %q before its table of results", path, tableMark)
-	}
-	_, after, _ := bytes.Cut(table, []byte("\n\n"))
-	var b bytes.Buffer
-	writeTable(&b, rows)
-	return slices.Concat(before, []byte(tableMark), b.Bytes(), after), nil
 }

@@ -25,7 +25,7 @@ type report struct {
 	Versions map[string]string `json:"versions"`
 	Duration string            `json:"duration"`
 	Results  []measurement     `json:"results"`
-	Outputs  []output          `json:"outputs,omitempty"`
+	Features featureRun        `json:"features,omitzero"`
 
 	cases   []testCase // all defined cases
 	brokers []broker   // all defined brokers
@@ -43,7 +43,7 @@ type measurement struct {
 // newReport returns an empty report, or loads the one in the output directory.
 func newReport(o *options, all []testCase, brokers []broker) (*report, error) {
 	r := &report{
-		Date: time.Now().UTC().Format(time.DateOnly), Machine: machine(), Go: runtime.Version(), Commit: commit(),
+		Date: today(), Machine: machine(), Go: runtime.Version(), Commit: commit(),
 		Versions: map[string]string{}, Duration: o.duration.String(), cases: all, brokers: brokers,
 	}
 	notes, err := os.ReadFile(filepath.Join(o.out, "notes.md"))
@@ -91,6 +91,8 @@ func (r *report) brokersFor(c *testCase) []broker {
 func (r *report) shown() []testCase {
 	return slices.DeleteFunc(slices.Clone(r.cases), func(c testCase) bool { return len(r.brokersFor(&c)) == 0 })
 }
+
+func today() string { return time.Now().UTC().Format(time.DateOnly) }
 
 // machine describes the processor and the system.
 func machine() string {

@@ -94,10 +94,6 @@ func commandFor(cases string) string { return "go run ./bench/compare -out DIR -
 
 // isOnPage reports whether a case is in the part of the published results that a value of -cases selects.
 func isOnPage(part, name string) bool {
-	isUnsynced := slices.ContainsFunc(durableLoads, func(l durableLoad) bool { return l.unsyncedCaseName() == name })
-	if part == wholePage && isUnsynced {
-		return true
-	}
 	return slices.ContainsFunc(sections, func(s section) bool {
 		return (part == wholePage || part == s.selector()) && slices.ContainsFunc(s.rows, func(row pageRow) bool { return row.name == name })
 	})
