@@ -79,7 +79,8 @@ func TestPublishedResultsAreOneCompleteRun(t *testing.T) {
 }
 
 // Settings are written in KiB and MiB, and measurements in these units.
-var measuredFigure = regexp.MustCompile(`\d[ \n](ns|µs|ms|KB|MB|GB|times)\b|\d% (more|less)|\d{2},\d{3} (stored )?messages`)
+var measuredFigure = regexp.MustCompile(`\d\s(ns|µs|ms|KB|MB|GB|times)\b|\dx\b|\d% (more|less)|\d\.\d+\s(s|seconds)\b|` +
+	`\d{2},\d{3}\s(stored\s)?messages|(\d{3}|million)\s(stored\s)?(msg/s|messages/s|messages\s(per|a)\ssecond)`)
 
 func TestPagesQuoteResultsOnlyInTheirTables(t *testing.T) {
 	r := publishedReport(t)

@@ -98,7 +98,7 @@ var headlineRows = []pageRow{
 // headlines returns the README's table.
 func (r *report) headlines() [][]string {
 	shown := []string{"linnet", "mosquitto", "flashmq"}
-	rows := [][]string{{""}, {"Syncs to disk before PUBACK", "Yes", "No", "No"}}
+	rows := [][]string{{""}, {"Syncs to disk before PUBACK, unless the receiver has already acknowledged", "Yes", "No", "No"}}
 	for _, name := range shown {
 		rows[0] = append(rows[0], product(name))
 	}
@@ -119,7 +119,7 @@ func (r *report) headlines() [][]string {
 
 // workloads returns the sizing guide's table.
 func (r *report) workloads() [][]string {
-	rows := [][]string{{"Example workload", "Memory in MB", "CPU µs per message", "Cores"}}
+	rows := [][]string{{"Example workload", "Memory in MB", "Peak", "CPU µs per message", "Cores"}}
 	for _, w := range []struct{ label, name string }{
 		{"1,000 TLS devices with passwords and durable sessions, 1,000 QoS 1 messages per second to a backend", smallFleet},
 		{"15,000 such devices, 5,000 messages per second", durableFleet},
@@ -127,8 +127,9 @@ func (r *report) workloads() [][]string {
 	} {
 		c, megabytes, cost := r.caseNamed(w.name), columnNamed(memory), columnNamed(cpu)
 		size, _ := r.median(r.own(c), c.Name, megabytes)
+		highest, _ := r.median(r.own(c), c.Name, columnNamed(peak))
 		if each, measured := r.median(r.own(c), c.Name, cost); measured {
-			rows = append(rows, []string{w.label, megabytes.rounded(size), cost.rounded(each), fmt.Sprintf("%.2f", each*c.Config.Rate/1e6)})
+			rows = append(rows, []string{w.label, megabytes.rounded(size), megabytes.rounded(highest), cost.rounded(each), fmt.Sprintf("%.2f", each*c.Config.Rate/1e6)})
 		}
 	}
 	return rows
