@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Other commands measure the features. This file runs them, and reads the figures from what they print.
+// Other commands measure the features. This file runs them, and reads the results from what they print.
 
 // feature is a table that compares Linnet with itself.
 type feature struct {
@@ -52,7 +52,7 @@ type output struct {
 	Error   string   `json:"error,omitempty"`
 }
 
-// cells returns the row's figures by column.
+// cells returns the row's values by column.
 func (row *outputRow) cells(o *output) (map[int]float64, error) {
 	groups := regexp.MustCompile("(?m)" + row.pattern).FindStringSubmatch(strings.Join(o.Lines, "\n"))
 	if groups == nil {

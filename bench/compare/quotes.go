@@ -156,11 +156,11 @@ func (r *report) featureQuote(f *feature) (quote, error) {
 					columns[i] = append(columns[i], v)
 				}
 			}
-			texts := []string{row.label + failures}
+			line := []string{row.label + failures}
 			for _, values := range columns {
-				texts = append(texts, r.featureCell(slices.Sorted(slices.Values(values))))
+				line = append(line, r.featureCell(slices.Sorted(slices.Values(values))))
 			}
-			q.rows = append(q.rows, texts)
+			q.rows = append(q.rows, line)
 		}
 	}
 	return q, nil
