@@ -171,6 +171,7 @@ func (sc *Scenario) ExpectNothingLeft() {
 // ExpectAccounted checks that the figures know what became of every message.
 func (sc *Scenario) ExpectAccounted() {
 	sc.T.Helper()
+	synctest.Wait() // the counters are read one by one, so the last acknowledgment must have been handled
 	if n := sc.Stats().Deliveries.Unaccounted(); n != 0 {
 		sc.T.Errorf("%d deliveries are not accounted for", n)
 	}
