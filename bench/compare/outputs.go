@@ -63,16 +63,21 @@ func (row *outputRow) cells(o *output) (map[int]float64, error) {
 		if text == "" {
 			continue
 		}
-		v, err := strconv.ParseFloat(text, 64)
-		if d, notDuration := time.ParseDuration(text); notDuration == nil {
-			v, err = float64(d)/float64(time.Microsecond), nil
-		}
+		v, err := parseCell(text)
 		if err != nil {
 			return nil, fmt.Errorf("run %d of %s, row %q: %w", o.Run, o.Command, row.label, err)
 		}
 		cells[i] = v / max(row.divisor, 1)
 	}
 	return cells, nil
+}
+
+// parseCell returns a number, or a duration in microseconds.
+func parseCell(text string) (float64, error) {
+	if d, err := time.ParseDuration(text); err == nil {
+		return float64(d) / float64(time.Microsecond), nil
+	}
+	return strconv.ParseFloat(text, 64)
 }
 
 // outputsOf returns the recorded runs of a command.
@@ -86,7 +91,7 @@ func (r *report) measureFeatures(ctx context.Context, o *options, progress io.Wr
 		return err
 	}
 	if len(r.Features.Outputs) == 0 {
-		r.Features = featureRun{Date: today(), Machine: machine(), Commit: commit()}
+		r.Features = r.began
 	}
 	var commands []command
 	for i := range features {

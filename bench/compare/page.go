@@ -116,7 +116,7 @@ queue limits. Message rates are measured for about %s.
 
 const closing = `## Reproduce the results
 
-[results.json](results.json) has every run, with more metrics. Run a section's command in a clone, or ` + "`-cases page`" + ` for all of them; see
+[results.json](results.json) has every run, with more metrics. Run a section's command in a clone, or ` + "`-cases page`" + ` for all of them and the feature benchmarks; see
 [Running benchmarks](../dev/benchmarks.md).
 
 `

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 )
 
 // Other pages quote the published results only in tables, which this file writes.
@@ -46,7 +47,7 @@ func (q *quote) text() []byte {
 // quotes returns the tables of all handwritten pages.
 func (r *report) quotes() ([]quote, error) {
 	all := []quote{
-		{"README.md", "headlines", r.headlines(), []string{commandFor(wholePage)}},
+		{"README.md", "headlines", r.headlines(), []string{headlinesCommand()}},
 		{sizingPage, "workloads", r.workloads(), []string{commandFor(fleetSection.selector())}},
 		{featuresPage, "run", [][]string{{"Date", "Commit", "Host"}, {r.Features.Date, r.Features.Commit, r.Features.Machine}}, []string{commandFor(featurePart)}},
 	}
@@ -95,6 +96,18 @@ var headlineRows = []pageRow{
 	{"QoS 0 messages/s, in batches", "p2p QoS 0, 256 B, 10 pairs", rate},
 }
 
+// headlinesCommand returns the command for only those sections that the README quotes.
+func headlinesCommand() string {
+	var selectors []string
+	for i := range sections {
+		selector := sections[i].selector()
+		if slices.ContainsFunc(headlineRows, func(row pageRow) bool { return isOnPage(selector, row.name) }) {
+			selectors = append(selectors, selector)
+		}
+	}
+	return commandFor("'" + strings.Join(selectors, ";") + "'")
+}
+
 // headlines returns the README's table.
 func (r *report) headlines() [][]string {
 	shown := []string{"linnet", "mosquitto", "flashmq"}
@@ -140,30 +153,42 @@ func (r *report) featureQuote(f *feature) (quote, error) {
 	q := quote{page: featuresPage, id: f.id, rows: [][]string{f.head}}
 	for _, c := range f.commands {
 		q.commands = append(q.commands, c.line)
-		runs, failures := r.outputsOf(c.line), ""
-		completed := slices.DeleteFunc(slices.Clone(runs), func(o output) bool { return o.Error != "" })
-		if failed := len(runs) - len(completed); failed > 0 {
-			failures = fmt.Sprintf(" (**%d of %d runs failed**)", failed, len(runs))
-		}
 		for _, row := range c.rows {
-			columns := make([][]float64, len(f.head)-1)
-			for _, o := range completed {
-				cells, err := row.cells(&o)
-				if err != nil {
-					return q, err
-				}
-				for i, v := range cells {
-					columns[i] = append(columns[i], v)
-				}
-			}
-			line := []string{row.label + failures}
-			for _, values := range columns {
-				line = append(line, r.featureCell(slices.Sorted(slices.Values(values))))
+			line, err := r.featureRow(&row, r.outputsOf(c.line), len(f.head)-1)
+			if err != nil {
+				return q, err
 			}
 			q.rows = append(q.rows, line)
 		}
 	}
 	return q, nil
+}
+
+// featureRow returns a row's label, which says how many runs failed, and the cells of the other runs.
+func (r *report) featureRow(row *outputRow, runs []output, width int) ([]string, error) {
+	columns, failed := make([][]float64, width), 0
+	for _, o := range runs {
+		if o.Error != "" {
+			failed++
+			continue
+		}
+		cells, err := row.cells(&o)
+		if err != nil {
+			return nil, err
+		}
+		for i, v := range cells {
+			columns[i] = append(columns[i], v)
+		}
+	}
+	line := []string{row.label}
+	if failed > 0 {
+		line[0] += fmt.Sprintf(" (**%d of %d runs failed**)", failed, len(runs))
+	}
+	for _, values := range columns {
+		slices.Sort(values)
+		line = append(line, r.featureCell(values))
+	}
+	return line, nil
 }
 
 // featureCell returns the median of sorted values, and its noise.

@@ -30,6 +30,7 @@ type report struct {
 	cases   []testCase // all defined cases
 	brokers []broker   // all defined brokers
 	notes   string     // commentary on the results
+	began   featureRun // the date, host and commit of this process, before its results change the working tree
 }
 
 // measurement is the result of one run.
@@ -43,9 +44,10 @@ type measurement struct {
 // newReport returns an empty report, or loads the one in the output directory.
 func newReport(o *options, all []testCase, brokers []broker) (*report, error) {
 	r := &report{
-		Date: today(), Machine: machine(), Go: runtime.Version(), Commit: commit(),
+		Date: time.Now().UTC().Format(time.DateOnly), Machine: machine(), Go: runtime.Version(), Commit: commit(),
 		Versions: map[string]string{}, Duration: o.duration.String(), cases: all, brokers: brokers,
 	}
+	r.began = featureRun{Date: r.Date, Machine: r.Machine, Commit: r.Commit}
 	notes, err := os.ReadFile(filepath.Join(o.out, "notes.md"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -91,8 +93,6 @@ func (r *report) brokersFor(c *testCase) []broker {
 func (r *report) shown() []testCase {
 	return slices.DeleteFunc(slices.Clone(r.cases), func(c testCase) bool { return len(r.brokersFor(&c)) == 0 })
 }
-
-func today() string { return time.Now().UTC().Format(time.DateOnly) }
 
 // machine describes the processor and the system.
 func machine() string {

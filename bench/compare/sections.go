@@ -92,7 +92,7 @@ func (s *section) selector() string { return wholePage + "/" + s.id }
 // commandFor returns the command that measures some cases without replacing the published results.
 func commandFor(cases string) string { return "go run ./bench/compare -out DIR -cases " + cases }
 
-// isOnPage reports whether a case is in the part of the published results that a value of -cases selects.
+// isOnPage reports whether a case is in the part of the page that a value of -cases selects.
 func isOnPage(part, name string) bool {
 	return slices.ContainsFunc(sections, func(s section) bool {
 		return (part == wholePage || part == s.selector()) && slices.ContainsFunc(s.rows, func(row pageRow) bool { return row.name == name })
