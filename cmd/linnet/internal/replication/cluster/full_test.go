@@ -58,6 +58,12 @@ func TestFullDisks(t *testing.T) {
 			g.start(0, 1, 2)
 			defer g.stop(0, 1, 2)
 			leader := g.write("before", 10)
+			for i := range disks { // a follower reserves it at its first check of the disk
+				eventually(t, "the space for removals", func() bool {
+					_, err := disks[i].Stat(filepath.Join(g.opts[i].Dir, stateDir, "ballast"))
+					return err == nil
+				})
+			}
 			for _, place := range full {
 				disks[(leader+place)%3].free.Store(0)
 			}
