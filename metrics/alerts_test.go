@@ -16,16 +16,14 @@ import (
 func documentedAlarms(t *testing.T) (names []string) {
 	t.Helper()
 	listed, name := regexp.MustCompile("(?m)^(?:- \\*\\*.*|\\| `[^|]*)"), regexp.MustCompile("`([a-z_0-9]+)`")
-	for _, page := range []string{"alarms.md", "member-reference.md"} {
-		text, err := os.ReadFile("../docs/reference/" + page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, section, _ := strings.Cut(string(text), "# Alarms\n")
-		section, _, _ = strings.Cut(section, "\n#")
-		for _, match := range name.FindAllStringSubmatch(strings.Join(listed.FindAllString(section, -1), "\n"), -1) {
-			names = append(names, match[1])
-		}
+	text, err := os.ReadFile("../docs/reference/alarms.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(text), "# Alarms\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	for _, match := range name.FindAllStringSubmatch(strings.Join(listed.FindAllString(section, -1), "\n"), -1) {
+		names = append(names, match[1])
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

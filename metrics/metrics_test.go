@@ -201,17 +201,12 @@ func TestDashboardAndAlertsAskForWhatIsThere(t *testing.T) {
 	t.Parallel()
 	text := busy(t)
 	names := regexp.MustCompile(`\b(?:linnet|go|process)_[a-z_]+\b`)
-	// The program adds these: alarms.txt, bridges.txt, clusterfiles.txt, TestStoreMetrics, TestTenantSeriesAreBounded and package members look for them.
-	program := regexp.MustCompile(`^linnet_(?:alarms$|alarms_ended$|bridge_|certificate_|cluster_|config_|consumer_group_|disk_|history_|member_|node_|rule_|store_|tenants?_)`)
+	// The program adds these: alarms.txt, bridges.txt, clusterfiles.txt, TestStoreMetrics and TestTenantSeriesAreBounded look for them.
+	program := regexp.MustCompile(`^linnet_(?:alarms$|alarms_ended$|bridge_|certificate_|cluster_|config_|consumer_group_|disk_|history_|node_|rule_|store_|tenants?_)`)
 	manual, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	members, err := os.ReadFile("../docs/reference/member-reference.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	manual = append(manual, members...)
 	for _, file := range []string{"../deploy/grafana/linnet.json", "../deploy/prometheus/alerts.yml"} {
 		b, err := os.ReadFile(file)
 		if err != nil {

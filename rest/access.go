@@ -27,8 +27,6 @@ type AccessAnswer struct {
 	Rule     string       `json:"rule" doc:"The ACL rule that determined the result."`
 	Narrower bool         `json:"narrower" doc:"Whether an ACL rule denies some of the topics that the filter matches. Messages on those topics are not delivered."`
 	Steps    []AccessStep `json:"steps" nullable:"false" doc:"The ACL rules that were evaluated, in order. The last one determined the result."`
-
-	UnlikeMembers []string `json:"unlike_members,omitempty" nullable:"false" doc:"Other members that may return a different result for their clients, because their access settings differ or cannot be compared."`
 }
 
 // AccessStep is one ACL rule that was evaluated.
@@ -108,7 +106,7 @@ func (api *diagnosisAPI) accessOperations(a huma.API) {
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		v.Steps, v.UnlikeMembers = append([]AccessStep{}, v.Steps...), api.members.peersWithOtherAccess()
+		v.Steps = append([]AccessStep{}, v.Steps...)
 		return respond(v), nil
 	})
 }

@@ -36,7 +36,7 @@ func (api *trafficAPI) busiestClientOperations(a huma.API) {
 		for _, c := range list[:min(in.Limit, len(list))] {
 			if info, ok := api.server.Session(c.ClientID); ok {
 				rate := func(n int64) float64 { return format.OneDecimal(float64(n) / seconds) }
-				out.Clients = append(out.Clients, busyClientView{rate(c.Received), rate(c.Sent), viewClient(&info, api.members.name())})
+				out.Clients = append(out.Clients, busyClientView{rate(c.Received), rate(c.Sent), viewClient(&info)})
 			}
 		}
 		return respond(out), nil

@@ -15,7 +15,6 @@ import (
 type clientEvent struct {
 	Event    string    `json:"event" enum:"connected,disconnected,subscribed,unsubscribed,session_expired"`
 	At       time.Time `json:"at"`
-	Member   string    `json:"member,omitzero" doc:"In a scale-out deployment, the member that serves the client."`
 	ClientID string    `json:"client_id"`
 	Username string    `json:"username,omitzero"`
 	Remote   string    `json:"remote,omitzero"`

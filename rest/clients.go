@@ -26,9 +26,9 @@ import (
 
 type clientView apitypes.Client
 
-func viewClient(s *mqtt.SessionInfo, member string) clientView {
+func viewClient(s *mqtt.SessionInfo) clientView {
 	v := clientView{
-		ClientID: s.ClientID, Username: s.Username, Connected: s.Connected, Protocol: format.Protocol(s.Version), Member: member,
+		ClientID: s.ClientID, Username: s.Username, Connected: s.Connected, Protocol: format.Protocol(s.Version),
 		Remote: s.Remote, Listener: s.Listener, CleanStart: s.CleanStart, KeepAlive: int(s.KeepAlive / time.Second),
 		ConnectedAt: format.OptionalTime(s.ConnectedAt), DisconnectedAt: format.OptionalTime(s.DisconnectedAt), ExpiresAt: format.OptionalTime(s.ExpiresAt),
 		Subscriptions: s.Subscriptions, Queued: s.Queued, QueuedMaximum: s.QueuedMaximum,
@@ -50,10 +50,9 @@ func viewClient(s *mqtt.SessionInfo, member string) clientView {
 
 // clientPage is a page of clients.
 type clientPage struct {
-	Clients []clientView        `json:"clients" nullable:"false"`
-	Next    string              `json:"next,omitzero" doc:"The cursor for the next page. Omitted on the last page. Other pages may be short or even empty."`
-	Total   *int                `json:"total,omitempty" doc:"The total number of matches. Present only with sort, which scans all sessions."`
-	Partial []apitypes.Omission `json:"partial,omitempty" nullable:"false" doc:"With all_members, the members that did not respond."`
+	Clients []clientView `json:"clients" nullable:"false"`
+	Next    string       `json:"next,omitzero" doc:"The cursor for the next page. Omitted on the last page. Other pages may be short or even empty."`
+	Total   *int         `json:"total,omitempty" doc:"The total number of matches. Present only with sort, which scans all sessions."`
 }
 
 // ClientSelection selects sessions. It is exported for the same reason as PageInput.
@@ -97,10 +96,8 @@ type listClientsInput struct {
 	ClientSelection
 	Sort string `query:"sort" enum:"client_id,connected_at,queued,dropped,delivery_time,lost" doc:"The sort key. lost is dropped minus withheld. Counts and times sort in descending order, so delivery_time lists the slowest subscriber first. Without sort, the order is arbitrary but stable, and paging is fast for any number of sessions."`
 
-	Recent  bool `query:"recent" doc:"Also list the clients that have recently logged in or been refused, and have no session. Unless the order is client_id, which is then the default, they come last. Members list none."`
+	Recent  bool `query:"recent" doc:"Also list the clients that have recently logged in or been refused, and have no session. Unless the order is client_id, which is then the default, they come last."`
 	Problem bool `query:"problem" doc:"List only the clients that have a problem, with or without a session, the most severe first."`
-
-	AllMembers bool `query:"all_members" doc:"List the clients of all members. Without sort, results are grouped by member. Only the first page has a total."`
 }
 
 // sessionOrders maps the values of the sort parameter to session orders.
@@ -131,7 +128,6 @@ type disconnectInput struct {
 type clientAPI struct {
 	server    *mqtt.Server
 	scans     *scan.Limiter
-	members   *memberSet
 	recorder  *recorder.Recorder
 	principal principals
 	users     restext.DeviceUsers // may be nil
@@ -154,13 +150,12 @@ func (api *clientAPI) clientOperations(a huma.API) {
 	}, api.listClients)
 	register(a, operation{
 		id: "getClient", method: http.MethodGet, path: "/clients/{client_id}", scope: ScopeInspect, tag: "clients",
-		summary: "Get a client", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
-		description: "Searches all members for the session. Returns 503 if the session was not found and a member did not respond.",
+		summary: "Get a client", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *getClientInput) (*body[clientView], error) {
 		id := viewOf(ctx).fullID(in.ClientID)
 		v, ok := api.viewByID(ctx, id)
 		if !ok || v.SessionEnded && !in.Recent {
-			return api.findOnPeers(ctx, in.ClientID)
+			return nil, problemOf(mqtt.ErrNoSession)
 		}
 		v.Principal = api.principal.of(id)
 		return respond(v), nil
@@ -173,7 +168,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 	}, func(ctx context.Context, in *disconnectInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID), slog.Int("reason_code", in.Body.ReasonCode))
 		code := packets.Code(in.Body.ReasonCode)
-		return nil, api.problemOfClient(ctx, in.ClientID, api.server.Disconnect(viewOf(ctx).fullID(in.ClientID), code, in.Body.Reason))
+		return nil, problemOf(api.server.Disconnect(viewOf(ctx).fullID(in.ClientID), code, in.Body.Reason))
 	})
 	register(a, operation{
 		id: "deleteClient", method: http.MethodDelete, path: "/clients/{client_id}", scope: ScopeAdmin, tag: "clients",
@@ -182,7 +177,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *ClientInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID))
-		return nil, api.problemOfClient(ctx, in.ClientID, api.deleteSession(ctx, viewOf(ctx).fullID(in.ClientID)))
+		return nil, problemOf(api.deleteSession(ctx, viewOf(ctx).fullID(in.ClientID)))
 	})
 	register(a, operation{
 		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: ScopeAdmin, tag: "clients",
@@ -248,15 +243,8 @@ func (api *clientAPI) listClients(ctx context.Context, in *listClientsInput) (*b
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	if in.AllMembers && in.Tenant == "" { // members have no tenants
-		if peers := api.members.peers(ctx); len(peers) > 0 && in.Problem {
-			return nil, huma.Error422UnprocessableEntity("problem cannot be combined with all_members; ask each member")
-		} else if len(peers) > 0 {
-			return api.listClientsOfAll(ctx, in, peers)
-		}
-	}
 	q.Order = sessionOrders[in.Sort]
-	if in.Problem || in.Recent && api.server.Members() == nil {
+	if in.Problem || in.Recent {
 		out, err := api.listRecent(ctx, in, q)
 		return respond(out), problemOf(err)
 	}

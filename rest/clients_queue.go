@@ -59,15 +59,14 @@ func (api *clientAPI) queueOperations(a huma.API) {
 	register(a, operation{
 		id: "purgeClientQueue", method: http.MethodPost, path: "/clients/{client_id}/purge", scope: ScopeAdmin, tag: "clients",
 		summary: "Remove a session's unsent messages", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
-		description: "The session keeps its subscriptions and its connection. After an error, some messages may have been removed; repeat the request. " +
-			"Members refuse to purge.",
+		description: "The session keeps its subscriptions and its connection. After an error, some messages may have been removed; repeat the request.",
 	}, api.purgeQueue)
 	register(a, operation{
 		id: "purgeQueues", method: http.MethodPost, path: "/queues/purge", scope: ScopeAdmin, tag: "clients",
 		summary: "Remove the messages of some topics from all sessions", errors: []int{http.StatusServiceUnavailable},
 		description: "Purges the session of every client, for example to withdraw a broadcast. The queues of bridges, rules and consumer groups " +
 			"do not change, nor do delayed messages; in_bridges and delayed count what stays in MQTT bridges and delays. " +
-			"After an error, some messages may have been removed; repeat the request. Members refuse to purge.",
+			"After an error, some messages may have been removed; repeat the request.",
 	}, api.purgeQueues)
 }
 
@@ -75,7 +74,7 @@ func (api *clientAPI) listQueue(ctx context.Context, in *listQueueInput) (*body[
 	v, mayRead := viewOf(ctx), identityOf(ctx).may(ScopeRead)
 	page, err := api.server.QueuedMessages(ctx, v.fullID(in.ClientID), in.Cursor, in.Limit)
 	if err != nil {
-		return nil, api.problemOfClient(ctx, in.ClientID, err)
+		return nil, problemOf(err)
 	}
 	out := queuePage{Messages: []queuedMessageView{}, Next: page.Next}
 	for _, m := range page.Messages {

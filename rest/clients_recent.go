@@ -22,7 +22,7 @@ import (
 )
 
 // The list of clients joins the sessions with the recorder's device log, which also has the clients whose session has
-// ended. A member uses that log only for its own sessions, because any other client may be connected to a peer.
+// ended.
 
 // devicePosition orders the entries of the device log.
 type devicePosition struct {
@@ -95,7 +95,7 @@ func (q *deviceQuery) matches(server *mqtt.Server, d *recorder.Device) bool {
 		return false
 	}
 	info, hasSession := server.Session(d.ClientID)
-	if hasSession && !q.problems || !hasSession && server.Members() != nil {
+	if hasSession && !q.problems {
 		return false
 	}
 	if hasSession && !describesSession(d, &info) {
@@ -237,7 +237,7 @@ func joinPages(q *deviceQuery, cursor recentCursor, devices []devicePosition, se
 
 // view describes a session, with what the device log adds.
 func (api *clientAPI) view(ctx context.Context, s *mqtt.SessionInfo) clientView {
-	v := viewOf(ctx).client(s, api.members.name())
+	v := viewOf(ctx).client(s)
 	if d, ok := api.recorder.Device(s.ClientID); ok && describesSession(&d, s) {
 		v.addDevice(viewOf(ctx), &d)
 	}
@@ -250,7 +250,7 @@ func (api *clientAPI) viewByID(ctx context.Context, fullID string) (v clientView
 		return api.view(ctx, &info), true
 	}
 	d, ok := api.recorder.Device(fullID)
-	if !ok || api.server.Members() != nil {
+	if !ok {
 		return v, false
 	}
 	v = clientView{

@@ -49,7 +49,7 @@ func (api *clientAPI) retireOperations(a huma.API) {
 func (api *clientAPI) planRetirement(ctx context.Context, id string) (plan apitypes.RetirementPlan, err error) {
 	c, ok := api.viewByID(ctx, id)
 	if !ok {
-		return plan, api.problemOfClient(ctx, id, mqtt.ErrNoSession)
+		return plan, problemOf(mqtt.ErrNoSession)
 	}
 	if strings.HasPrefix(id, mqtt.CollectorPrefix) {
 		return plan, huma.Error409Conflict("this session belongs to the broker; delete its bridge, rule or consumer group instead")
@@ -100,10 +100,6 @@ func (api *clientAPI) checkSharing(ctx context.Context, plan *apitypes.Retiremen
 	if len(names) > 0 {
 		plan.Shared = true
 		plan.Warnings = append(plan.Warnings, "other clients share this user, so deleting or disabling it locks them out too: "+strings.Join(names, ", "))
-	}
-	if api.server.Members() != nil {
-		plan.Shared = true
-		plan.Warnings = append(plan.Warnings, "the clients of other members were not checked, and may share this user")
 	}
 	return nil
 }

@@ -115,17 +115,14 @@ type transferInput struct {
 	Machine string `query:"machine" maxLength:"300" doc:"The address of the new leader. Default: any eligible node."`
 }
 
-// clusterAPI implements the operations for the cluster and the members.
+// clusterAPI implements the operations for the cluster.
 type clusterAPI struct {
-	cluster     Cluster
-	memberState func() MembersState
-	leave       func() error
+	cluster Cluster
 }
 
 func (api *clusterAPI) register(a huma.API) {
 	api.clusterOperations(a)
 	api.revocationOperations(a)
-	api.memberOperations(a)
 }
 
 func (api *clusterAPI) clusterOperations(a huma.API) {

@@ -123,7 +123,7 @@ func (h *Handler) serveConfined(w *response, r *http.Request, who *identity, pat
 		writeError(w, r, &httpError{http.StatusForbidden, err.Error()})
 	case !h.options.Keys.stillValid(who):
 		writeError(w, r, &httpError{http.StatusUnauthorized, errKeyInvalid.Error()})
-	case !confinedRoutes[pattern] || r.Header.Get(MemberHeader) != "":
+	case !confinedRoutes[pattern]:
 		writeError(w, r, &httpError{http.StatusForbidden, fmt.Sprintf("this request is available only to operators, and this login is confined to tenant %q", who.tenant)})
 	default:
 		h.serveRouted(w, r.WithContext(ctx), who)

@@ -234,7 +234,6 @@ func TestAllOtherRoutesRefuseConfinedKeys(t *testing.T) {
 			t.Errorf("%s: %d %s", route, status, text)
 		}
 	}
-	a.expect("GET /clients", "", 403, "only to operators", key, header(MemberHeader, "b"))
 	a.expect("GET /changes", "", 200, `"confined_to":"acme"`)
 }
 

@@ -16,7 +16,6 @@
 // rest/internal:
 //
 //   - compat serves the routes of gmqtt and comqtt.
-//   - fanout queries all members and combines their responses.
 //   - recorder records and persists statistics, connections, changes and failed logins.
 //   - scan limits the CPU time of listings that visit every session.
 //   - traffic samples the busiest topics and clients.

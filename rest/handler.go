@@ -52,7 +52,6 @@ type Handler struct {
 	node    *nodeAPI
 	streams *streamAPI
 
-	members  *memberSet
 	events   *clientEvents
 	recorder *recorder.Recorder
 	traffic  *traffic.Monitor
@@ -83,11 +82,10 @@ func New(o Options) (*Handler, error) {
 	h.browser = browse.New(o.Server, h.traffic)
 	h.events = newClientEvents(h.recorder)
 	h.auditor = &auditor{log: cmp.Or(o.Audit, o.Logger), recorder: h.recorder, remoteAddr: h.remoteAddr}
-	h.members = &memberSet{server: o.Server, state: o.Members, ask: o.AskMember, answer: h.AnswerMember}
 	h.node = &nodeAPI{server: o.Server, options: &h.options, done: ctx.Done()}
 	h.streams = &streamAPI{
 		server: o.Server, log: o.Logger, keys: o.Keys, payloads: o.Payloads, explain: o.Explain, connect: o.Connect,
-		events: h.events, members: h.members, auditor: h.auditor, done: ctx.Done(),
+		events: h.events, auditor: h.auditor, done: ctx.Done(),
 	}
 	h.tenantLogins = newTenantLogins(&h.options)
 	h.routes()
@@ -197,11 +195,6 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.serveConfined(out, r, who, pattern)
 		return
 	}
-	if h.members.isForPeer(r) {
-		h.proxyToPeer(out, r, who)
-		return
-	}
-	h.members.markLocalChange(header, r)
 	h.serveRouted(out, r, who)
 }
 
@@ -221,7 +214,7 @@ type httpError struct {
 // authenticate checks a request's credentials, origin and content type. It returns nil if the request may
 // proceed.
 func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, who **identity) *httpError {
-	if isPublicPath(r.URL.Path) && r.Header.Get(MemberHeader) == "" { // unauthenticated callers must not learn the names or addresses of members
+	if isPublicPath(r.URL.Path) {
 		return nil
 	}
 	found, refusal := h.caller(w, r)

@@ -19,8 +19,6 @@ type identity struct {
 	guessable bool        // authenticated by a human-chosen password
 	proof     string      // the hash of the password or key
 	revoked   func() bool // reports whether the account or the single sign-on settings have changed; may be nil
-	fromPeer  bool        // another member is asking
-	alone     bool        // see MemberQuestion.Alone
 
 	tenant string     // that the identity is confined to; "" for an operator
 	view   tenantView // set by bindTenant

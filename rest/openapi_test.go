@@ -142,8 +142,6 @@ var validCalls = map[string]call{
 	"testHistory":             {path: "/config/histories/test", body: `{"text":"name: hot"}`},
 	"deleteRule":              {path: "/config/rules/hot", status: 204},
 	"listAlarms":              {path: "/alarms"},
-	"getMembers":              {path: "/members"},
-	"leaveMembers":            {path: "/members/leave", status: 202},
 	"getCluster":              {path: "/cluster"},
 	"addMachine":              {path: "/cluster/machines", body: `{"address":"d:7401"}`, status: 204},
 	"removeMachine":           {path: "/cluster/machines/b:7401", status: 204},
@@ -189,7 +187,6 @@ func populated(t *testing.T) *testAPI {
 	}
 	a := newTestAPIWith(t, server, func(o *Options) {
 		o.Restart = func(context.Context) error { return nil }
-		o.Leave = func() error { return nil }
 		o.Upgrade = func(context.Context) (string, error) { return "0.3.0", nil }
 		o.Reload = func(context.Context) (Reloaded, error) {
 			return Reloaded{Changed: []string{"log.level"}, WaitingForRestart: []string{}}, nil

@@ -60,14 +60,6 @@ type Options struct {
 	Payloads Payloads
 	// Cluster is the high-availability cluster that the broker belongs to, or nil.
 	Cluster Cluster
-	// Members returns the state of the brokers that share the load. It is nil if this broker is not a member.
-	Members func() MembersState
-	// AskMember forwards a request to Handler.AnswerMember on another member, and writes the response to w.
-	// It returns ErrNoMember for an unknown name. If it is nil, requests for other members are rejected.
-	AskMember func(ctx context.Context, member string, q MemberQuestion, w http.ResponseWriter) error
-	// Leave starts moving this member's sessions to its peers, as mqtt.Members.Leave does. It is nil if that
-	// is not supported.
-	Leave func() error
 
 	// Away is the reason why no broker is serving behind this API, for example on a cluster node that is not
 	// the leader. While it is not empty, only requests about health and the cluster are served.

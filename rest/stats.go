@@ -12,10 +12,6 @@ import (
 	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
 
-type statsInput struct {
-	AllMembers bool `query:"all_members" doc:"Sum the statistics of all members. The version, times and retained message counts come from the responding member."`
-}
-
 func viewDeliveries(d *mqtt.Deliveries) apitypes.Deliveries {
 	return apitypes.Deliveries{
 		Matched: d.Matched, Restored: d.Restored, Completed: d.Completed, Inflight: d.Inflight, Queued: d.Queued,
@@ -57,20 +53,14 @@ type seriesInput struct {
 type statsAPI struct {
 	server   *mqtt.Server
 	recorder *recorder.Recorder
-	members  *memberSet
 }
 
 func (api *statsAPI) register(a huma.API) {
 	register(a, operation{
 		id: "getStats", method: http.MethodGet, path: "/stats", scope: ScopeInspect, tag: "stats", summary: "Get the current statistics",
-	}, func(ctx context.Context, in *statsInput) (*body[apitypes.Stats], error) {
+	}, func(context.Context, *struct{}) (*body[apitypes.Stats], error) {
 		v := viewStats(api.server.Stats())
 		v.BudgetBytes = api.server.Options().MemoryBudget
-		if in.AllMembers {
-			if peers := api.members.peers(ctx); len(peers) > 0 {
-				api.addPeerStats(ctx, &v, peers)
-			}
-		}
 		return respond(v), nil
 	})
 	register(a, operation{

@@ -99,7 +99,6 @@ type streamAPI struct {
 	explain  explainer
 	connect  func(context.Context) (net.Conn, error)
 	events   *clientEvents
-	members  *memberSet
 	auditor  *auditor
 	done     <-chan struct{} // closed when the Handler closes
 
@@ -115,14 +114,12 @@ func (api *streamAPI) register(a huma.API) {
 func (api *streamAPI) streamOperations(a huma.API) {
 	registerStream(a, operation{
 		id: "streamEvents", method: http.MethodGet, path: "/events", scope: ScopeInspect, tag: "streams",
-		summary: "Stream client events",
-		description: streamDescription + ` The stream covers all members. A "partial" event names a member whose events are missing until it is reachable ` +
-			"again, and gives the reason.",
+		summary:     "Stream client events",
+		description: streamDescription,
 	}, typeSchema[clientEvent](a), api.streamEvents)
 	registerStream(a, operation{
 		id: "streamMessages", method: http.MethodGet, path: "/messages", scope: ScopeRead, tag: "streams",
-		summary: "Stream messages", description: streamDescription + " In a scale-out deployment, the stream includes messages from all members, but $SYS " +
-			"topics only from the responding member.",
+		summary: "Stream messages", description: streamDescription,
 	}, typeSchema[receivedView](a), api.streamMessages)
 }
 
@@ -145,20 +142,11 @@ func registerStream[I any](a huma.API, op operation, data *huma.Schema, f func(c
 }
 
 func (api *streamAPI) streamEvents(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
-	own := api.members.name()
 	return api.stream(ctx, func(f *feed) (stop func(), err error) {
 		api.events.join(f, viewOf(ctx))
-		stopPeers := api.relayPeerEvents(ctx, in, f)
-		return func() {
-			stopPeers()
-			api.events.leave(f)
-		}, nil
+		return func() { api.events.leave(f) }, nil
 	}, nil, func(e *feedEvent) bool {
 		life, ok := e.data.(clientEvent)
-		if ok && life.Member == "" {
-			life.Member = own
-			e.data = life
-		}
 		return !ok || (in.ClientID == "" || life.ClientID == in.ClientID) && (len(in.Event) == 0 || slices.Contains(in.Event, life.Event))
 	})
 }

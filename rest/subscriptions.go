@@ -25,7 +25,6 @@ type subscriptionPage struct {
 	Subscriptions []apitypes.Subscription `json:"subscriptions" nullable:"false"`
 	Next          string                  `json:"next,omitzero" doc:"The cursor for the next page. Omitted on the last page."`
 	Total         *int                    `json:"total,omitempty" doc:"The total number of matches, if known."`
-	Partial       []apitypes.Omission     `json:"partial,omitempty" nullable:"false" doc:"With all_members, the members that did not respond."`
 }
 
 type listSubscriptionsInput struct {
@@ -36,8 +35,6 @@ type listSubscriptionsInput struct {
 	Search   string `query:"search" maxLength:"256" doc:"A substring of the filter or client ID. Case-insensitive."`
 	Tenant   string `query:"tenant" maxLength:"256" doc:"Select only this tenant's subscriptions."`
 	Sort     string `query:"sort" enum:"at" doc:"Sort oldest first. Each page scans all subscriptions."`
-
-	AllMembers bool `query:"all_members" doc:"List the subscriptions of all members. Without sort, results are grouped by member. Only the first page has a total."`
 }
 
 // subscriptionRequest is one filter to subscribe to, with its options.
@@ -96,11 +93,6 @@ func (api *clientAPI) subscriptionOperations(a huma.API) {
 }
 
 func (api *clientAPI) listSubscriptions(ctx context.Context, in *listSubscriptionsInput) (*body[subscriptionPage], error) {
-	if in.AllMembers && in.Tenant == "" { // members have no tenants
-		if peers := api.members.peers(ctx); len(peers) > 0 {
-			return api.listSubscriptionsOfAll(ctx, in, peers)
-		}
-	}
 	v := viewOf(ctx)
 	tenant, err := v.selectTenant(in.Tenant)
 	if err != nil {
@@ -122,7 +114,7 @@ func (api *clientAPI) listSubscriptions(ctx context.Context, in *listSubscriptio
 	}
 	for i := range page.Subscriptions {
 		s := viewSubscription(&page.Subscriptions[i])
-		s.ClientID, s.Filter, s.Member = v.localID(s.ClientID), v.local(s.Filter), api.members.name()
+		s.ClientID, s.Filter = v.localID(s.ClientID), v.local(s.Filter)
 		out.Subscriptions[i] = s
 	}
 	return respond(out), nil
@@ -141,7 +133,7 @@ func (api *clientAPI) subscribeClient(ctx context.Context, in *subscribeInput) (
 	addAudit(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", filters))
 	codes, err := api.server.SubscribeClient(viewOf(ctx).fullID(in.ClientID), subs, in.Body.SubscriptionID)
 	if err != nil {
-		return nil, api.problemOfClient(ctx, in.ClientID, err)
+		return nil, problemOf(err)
 	}
 	return respond(results(filters, codes, grantedText)), nil
 }
@@ -150,7 +142,7 @@ func (api *clientAPI) unsubscribeClient(ctx context.Context, in *unsubscribeInpu
 	addAudit(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", in.Body.Filters))
 	codes, err := api.server.UnsubscribeClient(viewOf(ctx).fullID(in.ClientID), mapNames(in.Body.Filters, viewOf(ctx).fullFilter))
 	if err != nil {
-		return nil, api.problemOfClient(ctx, in.ClientID, err)
+		return nil, problemOf(err)
 	}
 	return respond(results(in.Body.Filters, codes, packets.Code.String)), nil
 }

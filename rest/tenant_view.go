@@ -146,8 +146,8 @@ func (v tenantView) message(pk *packets.Publish) MessageView {
 	return m
 }
 
-func (v tenantView) client(s *mqtt.SessionInfo, member string) clientView {
-	c := viewClient(s, member)
+func (v tenantView) client(s *mqtt.SessionInfo) clientView {
+	c := viewClient(s)
 	if c.ClientID = v.localID(c.ClientID); c.Will != nil {
 		c.Will.Topic = v.local(c.Will.Topic)
 	}

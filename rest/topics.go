@@ -26,7 +26,6 @@ type listTopicsInput struct {
 type trafficAPI struct {
 	server  *mqtt.Server
 	traffic *traffic.Monitor
-	members *memberSet
 }
 
 func (api *trafficAPI) register(a huma.API) {

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -44,7 +43,6 @@ type traceStep apitypes.TraceStep
 type trace struct {
 	server  *mqtt.Server
 	explain explainer
-	member  string      // name of this member; "" if the broker is not a member
 	in      *traceInput // with full names
 	view    tenantView
 	feed    *feed
@@ -59,8 +57,7 @@ func (api *streamAPI) traceOperations(a huma.API) {
 		id: "trace", method: http.MethodGet, path: "/trace", scope: ScopeInspect, tag: "why",
 		summary: "Trace the packets and decisions for a client or topic",
 		description: streamDescription + " Select by client, user, address or topic; all specified criteria must match. A trace by topic alone inspects " +
-			`every message and slows the broker while it runs. At most four traces can run at once. The trace covers all members. A "partial" ` +
-			"event names a member whose steps are missing, and gives the reason.",
+			`every message and slows the broker while it runs. At most four traces can run at once.`,
 	}, typeSchema[traceStep](a), api.streamTrace)
 }
 
@@ -83,16 +80,14 @@ func (api *streamAPI) streamTrace(ctx context.Context, in *traceInput) (*huma.St
 		if limit := api.traces.acquire(v.name(), traceLimits); limit > 0 {
 			return nil, huma.Error503ServiceUnavailable(fmt.Sprintf("the limit of %d concurrent traces has been reached", limit))
 		}
-		t := &trace{server: api.server, explain: api.explain, member: api.members.name(), in: in, view: v, feed: f}
+		t := &trace{server: api.server, explain: api.explain, in: in, view: v, feed: f}
 		if err := api.server.AddHook(t, nil); err != nil {
 			api.traces.release(v.name())
 			return nil, err
 		}
-		stopPeers := api.tracePeers(ctx, t)
 		timer := time.AfterFunc(time.Duration(in.Seconds)*time.Second, func() { f.stop(traceIsOver) })
 		return func() {
 			timer.Stop()
-			stopPeers()
 			_ = api.server.RemoveHook(t) // a closed server has already removed it
 			api.traces.release(v.name())
 		}, nil
@@ -175,7 +170,6 @@ func (t *trace) emit(s traceStep) {
 		}
 		s.ClientID, s.Topic, s.Filters = v.localID(s.ClientID), v.local(s.Topic), mapNames(s.Filters, v.local)
 	}
-	s.Member = cmp.Or(s.Member, t.member)
 	t.feed.offer("step", s, 512+len(s.Topic)+len(s.Payload)+len(s.Reason))
 }
 
@@ -191,9 +185,6 @@ func (s *traceStep) describe(t *trace, pk packets.Packet) {
 		if s.Step == "routed" {
 			if page, err := t.server.Subscriptions(mqtt.SubscriptionQuery{Tenant: t.view.name(), Topic: s.Topic, Limit: 1}); err == nil {
 				s.Matched = &page.Total
-			}
-			if t.member != "" {
-				s.Others = t.server.Members().Subscribed(s.Topic)
 			}
 		}
 	case *packets.Puback:

@@ -80,12 +80,12 @@ type operationGroup interface{ register(huma.API) }
 func (h *Handler) operationGroups() []operationGroup {
 	o := &h.options
 	ext, users := restext.Of(o), &userAPI{userFile: o.UserFile}
-	clients := &clientAPI{server: o.Server, principal: ext.Principal, scans: h.scans, members: h.members, recorder: h.recorder}
+	clients := &clientAPI{server: o.Server, principal: ext.Principal, scans: h.scans, recorder: h.recorder}
 	return []operationGroup{
 		clients,
 		&logAPI{recorder: h.recorder},
-		&statsAPI{server: o.Server, recorder: h.recorder, members: h.members},
-		&trafficAPI{server: o.Server, traffic: h.traffic, members: h.members},
+		&statsAPI{server: o.Server, recorder: h.recorder},
+		&trafficAPI{server: o.Server, traffic: h.traffic},
 		&payloadAPI{payloads: o.Payloads},
 		&retainedAPI{server: o.Server, keys: o.Keys, log: h.log},
 		&browseAPI{browser: h.browser, scans: h.scans},
@@ -102,10 +102,10 @@ func (h *Handler) operationGroups() []operationGroup {
 		&configListAPI{file: ext.Lists, list: "history", one: "History", many: "Histories"},
 		&configListAPI{file: ext.Lists, list: "consumers", one: "Consumer", many: "Consumers"},
 		&consumerAPI{server: o.Server, recorder: h.recorder},
-		&clusterAPI{cluster: o.Cluster, memberState: o.Members, leave: o.Leave},
+		&clusterAPI{cluster: o.Cluster},
 		users,
 		&diagnosisAPI{
-			server: o.Server, explain: o.Explain, principal: ext.Principal, members: h.members, recorder: h.recorder,
+			server: o.Server, explain: o.Explain, principal: ext.Principal, recorder: h.recorder,
 			alarms: o.Alarms, bridges: o.Bridges, rules: o.Rules,
 		},
 		h.streams,
@@ -168,8 +168,7 @@ var selectors = []string{
 // from an unset variable, would select everything. Only a listing may have an empty search, as a search box sends it.
 func emptySelector(ctx huma.Context) string {
 	path := ctx.Operation().Path
-	isQuestion := path == "/api/v1/why" || path == "/api/v1/access/explain" // their parameters describe a case
-	if isQuestion || identityOf(ctx.Context()).fromPeer {                   // members pass on a checked request with all its parameters
+	if path == "/api/v1/why" || path == "/api/v1/access/explain" { // their parameters describe a case
 		return ""
 	}
 	address := ctx.URL()
@@ -248,7 +247,7 @@ func problemOf(err error) error {
 	case errors.Is(err, mqtt.ErrNotConnected), errors.Is(err, mqtt.ErrManyWatches), errors.Is(err, mqtt.ErrTenantExists):
 		return huma.Error409Conflict(err.Error())
 	case errors.Is(err, mqtt.ErrServerClosed), errors.Is(err, scan.ErrBusy), errors.Is(err, restext.ErrNotReplicated),
-		errors.Is(err, mqtt.ErrStoreFull), errors.Is(err, mqtt.ErrStoreDown), errors.Is(err, mqtt.ErrMemberAway):
+		errors.Is(err, mqtt.ErrStoreFull), errors.Is(err, mqtt.ErrStoreDown):
 		return huma.Error503ServiceUnavailable(err.Error())
 	}
 	if errors.Is(err, packets.ErrPacketTooLarge) {

@@ -42,7 +42,6 @@ type diagnosisAPI struct {
 	server    *mqtt.Server
 	explain   explainer
 	principal principals
-	members   *memberSet
 	recorder  *recorder.Recorder
 	alarms    Alarms  // may be nil
 	bridges   Bridges // may be nil
@@ -64,7 +63,7 @@ func (api *diagnosisAPI) whyOperations(a huma.API) {
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		d := diagnosis{server: api.server, explain: api.explain.withFullNames(api.server), principal: api.principal, recorder: api.recorder, in: in, member: api.members.name()}
+		d := diagnosis{server: api.server, explain: api.explain.withFullNames(api.server), principal: api.principal, recorder: api.recorder, in: in}
 		if in.ClientID == "" {
 			d.runForTopic(page.Subscriptions)
 		} else {
@@ -77,14 +76,7 @@ func (api *diagnosisAPI) whyOperations(a huma.API) {
 		d.checkLoops(api.bridges)
 		d.checkRuleLoops(api.rules)
 		d.checkAlarms(api.alarms)
-		v := apitypes.Why{Verdict: d.verdict(), Findings: d.findings}
-		if d.member != "" && in.ClientID != "" {
-			d.addMember(&v)
-		}
-		if peers := api.members.peers(ctx); len(peers) > 0 && in.ClientID != "" {
-			v = api.combineDiagnoses(ctx, in, &v, peers)
-		}
-		return respond(v), nil
+		return respond(apitypes.Why{Verdict: d.verdict(), Findings: d.findings}), nil
 	})
 }
 
@@ -95,7 +87,6 @@ type diagnosis struct {
 	recorder  *recorder.Recorder
 	principal principals
 	in        *whyInput
-	member    string // name of this member; "" if the broker is not a member
 	findings  []apitypes.Finding
 	blocked   bool
 	queued    bool // the message would be queued
@@ -133,17 +124,13 @@ func (d *diagnosis) checkSubscriber(matching []mqtt.SubscriptionInfo) {
 		d.addFinding("session", false, "no session with this client ID: the client never connected, or its session has ended or expired")
 		return
 	}
-	at := ""
-	if d.member != "" {
-		at = " on member " + d.member
-	}
 	if info.Connected {
-		d.addFinding("session", true, "connected from %s through listener %s%s", info.Remote, info.Listener, at+queueNote(info.ClientID))
+		d.addFinding("session", true, "connected from %s through listener %s%s", info.Remote, info.Listener, queueNote(info.ClientID))
 		if p := d.principal.of(info.ClientID); p != nil {
 			d.addFinding("principal", true, "%s", describePrincipal(p))
 		}
 	} else {
-		d.addFinding("session", true, "offline since %s, with a durable session%s", info.DisconnectedAt.Format(findingTime), at+queueNote(info.ClientID))
+		d.addFinding("session", true, "offline since %s, with a durable session%s", info.DisconnectedAt.Format(findingTime), queueNote(info.ClientID))
 		d.queued = true
 	}
 	if !info.Connected {
@@ -219,7 +206,7 @@ func (d *diagnosis) checkPublisher() {
 	allowed, err := d.server.MayPublish(d.in.Publisher, d.in.Topic)
 	_, listed := d.recorder.Device(d.in.Publisher)
 	switch {
-	case errors.Is(err, mqtt.ErrNoSession) && listed && d.member == "":
+	case errors.Is(err, mqtt.ErrNoSession) && listed:
 		d.checkAbsentPublisher("the publisher is offline, so it sends nothing until it connects again")
 	case errors.Is(err, mqtt.ErrNoSession):
 		d.checkAbsentPublisher(fmt.Sprintf("not checked: no session has the client ID %q", d.in.Publisher))

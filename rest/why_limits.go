@@ -30,7 +30,7 @@ func (d *diagnosis) checkLimits() {
 	if err := dryRun.CheckMessage(publisher, d.message(version, topic)); err != nil {
 		check := "size"
 		if serverErr == nil {
-			check = "publisher" // only the publisher's member finds this; see combineDiagnoses
+			check = "publisher"
 		}
 		d.addFinding(check, false, "the broker refuses the message on the publisher's listener %s: %v", publisher.Listener(), err)
 	}
@@ -45,9 +45,6 @@ func (d *diagnosis) publisherClient(dryRun accessext.DryRunner[*mqtt.Client]) (*
 	}
 	if c, ok := d.server.Client(clientID); ok {
 		return c, c.Version()
-	}
-	if _, hasSession := d.server.Session(clientID); d.member != "" && !hasSession { // it may be connected to another member
-		return nil, 0
 	}
 	past := d.recorder.Connections(clientID, func(c *recorder.Connection) bool { return !c.Refused })
 	if len(past) == 0 {

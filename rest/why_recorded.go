@@ -22,8 +22,7 @@ func (d *diagnosis) checkDevice(check, who, clientID string) {
 	d.recorder.DropsOf(clientID) // collects the latest refusals
 	device, listed := d.recorder.Device(clientID)
 	_, hasSession := d.server.Session(clientID)
-	mayBeOnPeer := !hasSession && d.server.Members() != nil
-	if !listed || device.OnlyRefused || mayBeOnPeer {
+	if !listed || device.OnlyRefused {
 		return
 	}
 	switch p := device.Problem; {
@@ -50,12 +49,8 @@ func (d *diagnosis) checkRefusedLogin() bool {
 	return true
 }
 
-// checkAbsentPublisher judges a publisher whose permissions cannot be checked by its last connection. Members leave the
-// verdict to combineDiagnoses, because the publisher may be connected to another.
+// checkAbsentPublisher judges a publisher whose permissions cannot be checked by its last connection.
 func (d *diagnosis) checkAbsentPublisher(cause string) {
-	if blocked, uncertain := d.blocked, d.uncertain; d.member != "" && d.in.ClientID != "" {
-		defer func() { d.blocked, d.uncertain = blocked, uncertain }()
-	}
 	if past := d.recorder.Connections(d.in.Publisher, func(*recorder.Connection) bool { return true }); len(past) > 0 {
 		last := &past[0]
 		if last.Refused {

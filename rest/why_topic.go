@@ -41,9 +41,6 @@ func (d *diagnosis) runForTopic(matching []mqtt.SubscriptionInfo) {
 	case len(byClient) > limit:
 		d.uncertain = true
 		d.addWarning("subscriber", "only the first %d subscribers were checked; name a client to check another", limit)
-	case d.member != "":
-		d.uncertain = true
-		d.addWarning("subscriber", "only the subscribers on member %s were checked; name a client to ask all members", d.member)
 	case len(byClient) == 0 && groups == 0:
 		d.addFinding("subscriber", false, "no client has a subscription that matches this topic")
 	case !reached:

@@ -17,7 +17,6 @@ type Client struct {
 	Username  string `json:"username"`
 	Connected bool   `json:"connected"`
 	Protocol  string `json:"protocol" example:"5.0" doc:"MQTT version of the last connection."`
-	Member    string `json:"member,omitzero" doc:"In a scale-out deployment, the member that has the session."`
 
 	Remote         string     `json:"remote,omitzero" doc:"Address of the client, while it is connected."`
 	Listener       string     `json:"listener,omitzero"`
@@ -70,7 +69,6 @@ type Client struct {
 type Subscription struct {
 	ClientID          string    `json:"client_id" doc:"Empty for an in-process subscription."`
 	Filter            string    `json:"filter" doc:"The topic filter, including the $share prefix of a shared subscription."`
-	Member            string    `json:"member,omitzero" doc:"In a scale-out deployment, the member that has the session."`
 	QoS               byte      `json:"qos"`
 	NoLocal           bool      `json:"no_local"`
 	RetainAsPublished bool      `json:"retain_as_published"`

@@ -10,28 +10,19 @@ type Finding struct {
 
 	Warning bool   `json:"warning,omitzero" doc:"Whether a check that passed has found a problem that does not prevent this delivery."`
 	Denied  string `json:"denied,omitzero" enum:"publish,subscribe,receive" doc:"The action that the ACL denies, if that is why the check failed."`
-	Member  string `json:"member,omitzero" doc:"The member concerned, for the link, stalled and member checks."`
 }
-
-// IsAboutLink reports whether the check concerns a link between members.
-func (f *Finding) IsAboutLink() bool { return f.Check == "link" || f.Check == "stalled" }
 
 // Why reports whether a message would reach a client now.
 type Why struct {
-	Verdict  string    `json:"verdict" enum:"delivered,queued,perhaps,not_delivered" doc:"perhaps: a shared subscription may deliver the message to another client, the session may be on a member that did not respond, or the permissions of an offline client depend on how it reconnects."`
+	Verdict  string    `json:"verdict" enum:"delivered,queued,perhaps,not_delivered" doc:"perhaps: a shared subscription may deliver the message to another client, or the permissions of an offline client depend on how it reconnects."`
 	Findings []Finding `json:"findings" nullable:"false"`
 
-	Member          string     `json:"member,omitzero" doc:"In a scale-out deployment, the member that has the subscriber's session."`
-	Durable         bool       `json:"durable,omitzero" doc:"Whether the session is durable. Present only with member."`
-	PublisherMember string     `json:"publisher_member,omitzero" doc:"The member that has the publisher's session."`
-	Partial         []Omission `json:"partial,omitempty" nullable:"false" doc:"Members that did not respond."`
 }
 
 // TraceStep is one event in the handling of a packet or a message.
 type TraceStep struct {
 	Step     string    `json:"step" enum:"received,authorized,denied,routed,queued,sent,acknowledged,expired,dropped,connected,disconnected" doc:"received, sent: a packet from or to the client. authorized, denied: the ACL decision. routed: the message was dispatched to its subscribers. queued: the message was queued for a subscriber."`
 	At       time.Time `json:"at"`
-	Member   string    `json:"member,omitzero" doc:"In a scale-out deployment, the member on which the step occurred."`
 	ClientID string    `json:"client_id"`
 	Username string    `json:"username,omitzero"`
 	Remote   string    `json:"remote,omitzero"`
@@ -42,8 +33,7 @@ type TraceStep struct {
 	Dup      bool      `json:"dup,omitzero"`
 	PacketID uint16    `json:"packet_id,omitzero"`
 	Bytes    int       `json:"bytes,omitzero" doc:"The payload size."`
-	Matched  *int      `json:"matched,omitempty" nullable:"false" doc:"The number of subscriptions that match a routed message, counting each subscriber of a shared subscription. In a scale-out deployment, only this member's subscriptions are counted."`
-	Others   []string  `json:"other_members,omitempty" nullable:"false" doc:"The other members that have a subscription matching a routed message."`
+	Matched  *int      `json:"matched,omitempty" nullable:"false" doc:"The number of subscriptions that match a routed message, counting each subscriber of a shared subscription."`
 	Reason   string    `json:"reason,omitzero" doc:"The reason for a drop or disconnect, the ACL rule that allowed or denied the action, or the Reason Code of an acknowledgment."`
 	Filters  []string  `json:"filters,omitempty" nullable:"false"`
 	Payload  []byte    `json:"payload_base64,omitempty" nullable:"false"`

@@ -2,16 +2,6 @@ package apitypes
 
 import "time"
 
-// Omission names a member that is missing from a combined response, and the reason.
-type Omission struct {
-	Member string `json:"member"`
-	Reason string `json:"reason"`
-	Status int    `json:"-"` // HTTP status of its response; 0 if there was none
-}
-
-// String returns the failure as part of an error message.
-func (f Omission) String() string { return "member " + f.Member + ": " + f.Reason }
-
 // Stats holds the server's statistics. Its counters are totals since startup.
 type Stats struct {
 	Version       string    `json:"version"`
@@ -59,8 +49,6 @@ type Stats struct {
 	Goroutines  int64 `json:"goroutines"`
 	Panics      int64 `json:"panics"`
 
-	Members []string   `json:"members,omitempty" nullable:"false" doc:"With all_members, the members whose statistics are included, starting with the responding member."`
-	Partial []Omission `json:"partial,omitempty" nullable:"false" doc:"With all_members, the members that did not respond."`
 }
 
 // Deliveries accounts for all deliveries. When the broker is idle, matched + restored = completed +

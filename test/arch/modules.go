@@ -6,7 +6,7 @@ var modules = []struct{ root, users patterns }{
 	{"github.com/KimMachineGun/automemlimit", "~/serve ~/base/footprint"},
 	{"github.com/bufbuild/protocompile", "internal/payload"},
 	{"github.com/cockroachdb/pebble/v2", "hooks/storage/pebble"},
-	{"github.com/cockroachdb/pebble/v2/vfs", "~/operations/* ~/replication/cluster ~/replication/members test/crash"},
+	{"github.com/cockroachdb/pebble/v2/vfs", "~/operations/* ~/replication/cluster test/crash"},
 	{"github.com/coreos/go-oidc/v3", "~/identity/adminauth"},
 	{"github.com/danielgtaylor/huma/v2", "rest internal/restext ~/identity/brokerca ~/identity/userapi ~/integration/bridges ~/operations/alarms ~/operations/configapi"},
 	{"github.com/dgraph-io/badger", "hooks/storage/badger"},
@@ -25,7 +25,7 @@ var modules = []struct{ root, users patterns }{
 	{"github.com/mholt/acmez/v3", "~/identity/acme"},
 	{"github.com/pion", "listeners/coap"},
 	{"github.com/plgd-dev/go-coap/v3", "listeners/coap"},
-	{"github.com/prometheus/client_golang/prometheus", "metrics ~/serve ~/replication/members ~/replication/replica ~/operations/* ~/integration/* " +
+	{"github.com/prometheus/client_golang/prometheus", "metrics ~/serve ~/replication/replica ~/operations/* ~/integration/* " +
 		"~/identity/access ~/identity/acme ~/identity/adminauth ~/identity/brokerca ~/identity/certificates ~/identity/dynsec"},
 	{"github.com/quic-go/quic-go", "listeners/quic"},
 	{"github.com/rabbitmq/amqp091-go", "hooks/bridge/rabbitmq bench/bridge"},

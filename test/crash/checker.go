@@ -54,12 +54,6 @@ type Checker struct {
 	// Refusals allows the broker to reject what it cannot store. A rejected message may or may not be
 	// delivered.
 	Refusals bool
-	// Late relaxes the rules for members. A message may reach a session's member after it was acknowledged,
-	// and is matched against the subscriptions at that time. Below QoS 2, it may reach that member twice.
-	Late bool
-	// Roaming allows a client's next session to be at another member, so that its messages may overtake
-	// earlier ones.
-	Roaming bool
 
 	events     []Event
 	sessions   map[string]*session

@@ -67,7 +67,6 @@ func (c *Checker) again(m *message, e *Event, first delivery) {
 	switch {
 	case m.qos == 2 && first.qos == 2 && e.QoS == 2:
 		c.violate(DeliveredTwice, e, "%s to %q came again", m.name, m.topic)
-	case c.Late && m.qos > 0:
 	case m.qos == 2 && c.crashedBefore(m, first.seq):
 		// The broker may forward a message at QoS 0 and 1 before it is on disk, and accepts it again after
 		// losing it in a crash.
@@ -95,7 +94,7 @@ func (c *Checker) crashedBefore(m *message, delivery int) bool {
 // the start of the session) and the acknowledgment.
 func (c *Checker) allowed(s *session, m *message, e *Event) {
 	from, to := max(m.sent, s.createdAt), e.Seq
-	if m.acked != 0 && !c.Late {
+	if m.acked != 0 {
 		to = m.acked
 	}
 	if to < s.createdAt {
@@ -117,10 +116,7 @@ func (c *Checker) order(s *session, m *message, e *Event) {
 	key := stream{m.name.Publisher, m.topic, m.qos, e.QoS}
 	last := s.newest[key]
 	s.newest[key] = max(last, m.name.Number)
-	if m.name.Number > last || c.mayRepeat(m) && (e.QoS == 0 || !s.throughout(m, e.Seq)) {
-		return
-	}
-	if c.Roaming && c.session(m.name.Publisher).ended > m.sent {
+	if m.name.Number > last || m.sendings > 1 && (e.QoS == 0 || !s.throughout(m, e.Seq)) {
 		return
 	}
 	before := Message{m.name.Publisher, last}
@@ -129,9 +125,6 @@ func (c *Checker) order(s *session, m *message, e *Event) {
 	}
 	c.violateTwo(OutOfOrder, e, before, "%s to %q came after %s", m.name, m.topic, before)
 }
-
-// mayRepeat reports whether m may have been routed more than once.
-func (c *Checker) mayRepeat(m *message) bool { return m.sendings > 1 || c.Late && m.qos > 0 }
 
 // throughout reports whether the session has had a matching subscription above QoS 0 ever since m was first
 // sent.

@@ -4,7 +4,7 @@
 //
 // The clients record everything they send and receive in one totally ordered history. The Checker implements
 // the rules without using the broker's code, so it can also check constructed histories. A Broker is a
-// process that is killed (Process), a group of processes (Cluster, Members), or an in-process server on a
+// process that is killed (Process), a group of processes (Cluster), or an in-process server on a
 // simulated disk that loses unsynced writes (InProcess).
 //
 // run.go has the main loop, client.go and behavior.go the clients, and checker.go the rules.

@@ -79,7 +79,7 @@ func (c *Checker) againShared(s *session, m *message, e *Event, first delivery) 
 	switch {
 	case first.qos == 2 && e.QoS == 2:
 		c.violate(DeliveredTwice, e, "%s to %q came again", m.name, m.topic)
-	case c.mayRepeat(m):
+	case m.sendings > 1:
 	case m.qos == 0:
 		c.violate(DeliveredTwice, e, "%s to %q came again at QoS 0", m.name, m.topic)
 	case !e.Dup && s.cut < first.seq && c.started < first.seq:

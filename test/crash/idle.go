@@ -39,13 +39,6 @@ func (c *Cluster) pids() (pids []int) {
 	return pids
 }
 
-func (m *Members) pids() (pids []int) {
-	for _, p := range m.nodes() {
-		pids = append(pids, p.pids()...)
-	}
-	return pids
-}
-
 // isIdle reports whether all threads of a broker are waiting for an event. It is always true on systems
 // without /proc, and for a broker in this process, which shares its scheduler with the sampling goroutine.
 func isIdle(b Broker) bool {

@@ -92,3 +92,8 @@ func pollHealth(ctx context.Context, t *testing.T, url string) {
 	}
 	t.Logf("%s: %d checks", url, polls)
 }
+
+func hostOf(p *Process) string {
+	host, _, _ := net.SplitHostPort(p.Address) // the cluster has created a valid address
+	return host
+}

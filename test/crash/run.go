@@ -94,9 +94,6 @@ func Run(ctx context.Context, broker Broker, cfg Config) (*Report, error) {
 	if c, ok := broker.(*Cluster); ok {
 		c.history.Store(r.world.history)
 	}
-	if m, ok := broker.(*Members); ok {
-		r.members, r.world.history.checker.Late, r.world.history.checker.Roaming = m, true, m.Roaming
-	}
 	r.addClients()
 	var wg sync.WaitGroup
 	for _, c := range r.clients {
@@ -117,7 +114,6 @@ func Run(ctx context.Context, broker Broker, cfg Config) (*Report, error) {
 type run struct {
 	cfg     Config
 	broker  Broker
-	members *Members // the broker if it is a *Members, or nil
 	world   *world
 	random  *rand.Rand
 	clients []*client
@@ -216,7 +212,7 @@ func (r *run) start(ctx context.Context) error {
 		return fmt.Errorf("start the broker after %d kills: %w", r.kills, err)
 	}
 	r.world.history.add(Event{Kind: BrokerStarted, Note: fmt.Sprintf("round %d", r.kills)})
-	if r.kills > 0 && r.members == nil { // members only agree when no message is in flight
+	if r.kills > 0 {
 		if err := r.readRetained(dial); err != nil {
 			return err
 		}
@@ -286,11 +282,6 @@ func (r *run) settle(ctx context.Context, last bool) error {
 	if err := r.awaitQuiet(ctx); err != nil {
 		return err
 	}
-	if r.members != nil {
-		if err := r.members.await(ctx, true); err != nil {
-			return err
-		}
-	}
 	for _, c := range r.clients {
 		kind := Drained
 		if c.isMute() {
@@ -300,9 +291,6 @@ func (r *run) settle(ctx context.Context, last bool) error {
 	}
 	if last || r.awaitsWills() {
 		r.world.history.add(Event{Kind: WillsAwaited})
-	}
-	if r.members != nil {
-		return r.members.atEach(r.readRetained)
 	}
 	_, dial, _ := r.world.now()
 	return r.readRetained(dial)

@@ -2,7 +2,6 @@ package crash
 
 import (
 	"iter"
-	"maps"
 
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -186,7 +185,4 @@ func (c *Checker) subscription(e *Event) {
 		t = t.set(e.Seq, certain)
 	}
 	s.filters[e.Topic] = t
-	if c.Late { // an in-flight message is only due if the subscription lasts until it arrives
-		maps.DeleteFunc(s.due, func(_ Message, m *message) bool { return !s.throughout(m, e.Seq) })
-	}
 }

@@ -1,6 +1,7 @@
 package crash
 
 import (
+	"flag"
 	"os"
 	"testing"
 	"time"
@@ -8,6 +9,8 @@ import (
 	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
+
+var earlierFlag = flag.String("earlier", "", "absolute path of the `program` that upgrade tests take for the earlier release (default: built from the repository)")
 
 // TestUpgrade has a broker replaced under some load, by a program that serves and by one that
 // does not: no connection is refused, and nothing that was acknowledged is lost. With LINNET_LONG=1, it also

@@ -16,35 +16,27 @@ import (
 
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/test/brokerproc"
 	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testcert"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
-// Two members are stopped together, as on one virtual machine, for longer than a Will delay, a session's expiry, a
-// rule's silence, a DTLS handshake and the timeout of their link. Clients that act soon afterward lose nothing.
+// A broker is stopped, as on a paused virtual machine, for longer than a Will delay, a session's expiry, a rule's
+// silence and a DTLS handshake. Clients that act soon afterward lose nothing.
 func TestGraceAfterPause(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
 	const timeout = 4 // seconds
 	cert := testcert.Local()
 	certFile, keyFile := cert.Write(t.TempDir(), "local")
-	common := fmt.Sprintf(`admin: {address: off}
+	address := testport.Address(t)
+	broker := startLinnet(t, t.TempDir(), fmt.Sprintf(`admin: {address: off}
 access: {anonymous: everybody}
 rules: [{name: lost, filters: [sensor/+], silence: %[1]ds, to: [{publish: 'alarm/silent/${topic[1]}'}]}]
-listeners: [{address: ADDRESS}, {address: '127.0.0.1:0', protocol: coaps, handshake_timeout: %[1]ds, tls: {cert_file: %q, key_file: %q}}]
-members: {name: NAME, others: [{name: a, addresses: [%q]}, {name: b, addresses: [%q]}]}
-`, timeout, certFile, keyFile, testport.Address(t), testport.Address(t))
-	start := func(name, address string) *brokerproc.Process {
-		return startLinnet(t, t.TempDir(), strings.NewReplacer("NAME", name, "ADDRESS", "'"+address+"'").Replace(common))
-	}
-	address := testport.Address(t)
-	a, b := start("a", address), start("b", testport.Address(t))
-	for _, p := range []*brokerproc.Process{a, b} {
-		if _, err := p.AwaitReady(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+listeners: [{address: %[2]q}, {address: '127.0.0.1:0', protocol: coaps, handshake_timeout: %[1]ds, tls: {cert_file: %[3]q, key_file: %[4]q}}]
+`, timeout, address, certFile, keyFile))
+	if _, err := broker.AwaitReady(t.Context()); err != nil {
+		t.Fatal(err)
 	}
 	connect := func(id string) *mqtttest.Client {
 		c := mqtttest.NewClient(t, serves(t, func() (net.Conn, error) { return net.Dial("tcp", address) }), packets.V5)
@@ -60,15 +52,12 @@ members: {name: NAME, others: [{name: a, addresses: [%q]}, {name: b, addresses: 
 		c.Publish("sensor/"+id, "1", 1, false)
 		c.Close()
 	}
-	logged := len(a.Log())
-	interruptDTLS(t, "127.0.0.1"+regexp.MustCompile(`coaps://[^:]+(:\d+)`).FindStringSubmatch(a.Log())[1], cert, func() {
+	interruptDTLS(t, "127.0.0.1"+regexp.MustCompile(`coaps://[^:]+(:\d+)`).FindStringSubmatch(broker.Log())[1], cert, func() {
 		<-time.After(time.Second / 4) // for the timers to start
-		a.Process.Signal(syscall.SIGSTOP)
-		b.Process.Signal(syscall.SIGSTOP)
+		broker.Process.Signal(syscall.SIGSTOP)
 		<-time.After((timeout + 3) * time.Second)
-		a.Process.Signal(syscall.SIGCONT)
+		broker.Process.Signal(syscall.SIGCONT)
 		<-time.After(time.Second / 4) // for the overdue timers to fire
-		b.Process.Signal(syscall.SIGCONT)
 	})
 	back := connect("back")
 	if back.Publish("sensor/back", "2", 1, false); !back.Connack.SessionPresent {
@@ -81,9 +70,6 @@ members: {name: NAME, others: [{name: a, addresses: [%q]}, {name: b, addresses: 
 		} else if topic != "alarm/silent/back" || time.Since(began) < timeout*time.Second/2 { // later it is silent again
 			t.Errorf("received %s", topic)
 		}
-	}
-	if log := a.Log()[logged:]; strings.Contains(log, "no data received") || strings.Contains(log, "no response") {
-		t.Error("the link timed out")
 	}
 }
 

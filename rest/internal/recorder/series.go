@@ -122,7 +122,7 @@ func (c *internalCounter) count(s *mqtt.Server, sessions int) int64 {
 	if c.skip--; c.skip < 0 {
 		c.connected, c.skip = 0, sessions/sessionsPerSample
 		for cl := range s.Clients() {
-			if id := cl.ID(); strings.HasPrefix(id, "linnet:") && !strings.HasPrefix(id, "linnet:member:") { // Stats omits links between members
+			if strings.HasPrefix(cl.ID(), "linnet:") {
 				c.connected++
 			}
 		}

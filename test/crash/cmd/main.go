@@ -3,8 +3,7 @@
 //
 //	go run ./test/crash/cmd -program bin/linnet -kills 200 -- --durability fsync
 //
-// With -cluster it injects faults into a five-node cluster, and with -members into three members. Arguments
-// after -- are passed to linnet serve.
+// With -cluster it injects faults into a five-node cluster. Arguments after -- are passed to linnet serve.
 package main
 
 import (
@@ -44,8 +43,6 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	nodes := fs.Int("nodes", 3, "with -cluster, the number of data nodes: 3 or 5")
 	mistakes := fs.Bool("mistakes", false, "with -cluster, add operating mistakes and bridges, and compare the replicas; needs root and HAProxy")
 	only := fs.String("only", "", "with -cluster, draw only the faults whose names contain one of these comma-separated strings")
-	members := fs.Bool("members", false, "three members, one of them three machines")
-	roaming := fs.Bool("roaming", false, "with -members, clients connect to any member, and are handed on")
 	crowd := fs.Int("crowd", 300, "with -cluster, how many clients with Will Messages return at once after each fault")
 	if fs.Parse(args) != nil {
 		return 2
@@ -59,12 +56,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		Rerun: fmt.Sprintf("go run ./test/crash/cmd -program %s -kills %d -events %d -rest %s -cluster=%t -seed %%d", *program, *kills, *events, *rest, *cluster),
 	}
 	var report *crash.Report
-	switch {
-	case *members:
-		conf.Rerun += fmt.Sprintf(" -members -roaming=%t", *roaming)
-		m := &crash.Members{Program: *program, Dir: dir, Args: fs.Args(), Seed: *seed, Clustered: true, Roaming: *roaming, Progress: stderr}
-		report, err = m.Run(ctx, conf)
-	case *cluster:
+	if *cluster {
 		conf.Crowd = *crowd
 		conf.Rerun += fmt.Sprintf(" -crowd %d -nodes %d -mistakes=%t -only %q", *crowd, *nodes, *mistakes, *only)
 		c := &crash.Cluster{
@@ -72,7 +64,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			Size: *nodes, Mistakes: *mistakes, Only: strings.Split(*only, ","), Progress: stderr,
 		}
 		report, err = runCluster(ctx, c, conf, stdout, stderr)
-	default:
+	} else {
 		report, err = crash.Run(ctx, &crash.Process{Program: *program, Dir: dir, Args: fs.Args()}, conf)
 	}
 	_, _ = io.WriteString(stdout, report.String()) // the exit code also reports the result

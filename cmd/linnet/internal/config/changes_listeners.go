@@ -93,8 +93,8 @@ func ListenersNeedRestart(from, to *Config) string {
 		return "the listener shares its port with the management API"
 	case slices.EqualFunc(from.Listeners, to.Listeners, sameAccess):
 	case from.Cluster.IsEdge(): // the leader authenticates its clients
-	case accessNeedsRestart(from, to):
-		return "settings under tenants or members require a restart, and a changed listener must not accept clients without them"
+	case from.Tenants.Enabled != to.Tenants.Enabled:
+		return "settings under tenants require a restart, and a changed listener must not accept clients without them"
 	}
 	return ""
 }

@@ -26,7 +26,6 @@ type Config struct {
 	Consumers       []ConsumerGroup
 	Delayed         Delayed
 	Cluster         Cluster
-	Members         Members
 	Notices         Notices
 	EMQX            EMQX
 	Sparkplug       bool

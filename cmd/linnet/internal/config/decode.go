@@ -26,8 +26,18 @@ type decoder struct {
 	lines     []string // of the document, if it may have tags
 	expanded  []string // the paths of the values that had envTag
 	expands   bool     // values may have envTag
-	lax       bool     // keys without a value count as left out, and quotes do not matter
+	source    source
+	lax       bool // keys without a value count as left out, and quotes do not matter
 }
+
+// source is the kind of document that a decoder reads.
+type source int
+
+const (
+	fragment     source = iota // a part of a configuration, or another broker's file
+	currentFile                // a configuration that is to run
+	recordedFile               // a configuration in an archive, or an earlier version of the file
+)
 
 // Decode reads another broker's file, in YAML, into ks, on top of their defaults. It is
 // lenient: keys without a value count as left out, and quotes do not matter. has reports
@@ -248,6 +258,9 @@ func (d *decoder) group(n *yaml.Node, path string, ks Keys) {
 		case name.Kind != yaml.ScalarNode:
 			d.fail(name, path, "found a %s instead of a setting name; use %s", kindOf(name), Either(ks.Names()))
 		case path == "" && !d.lax && extensionKey.MatchString(name.Value):
+		case path == "" && name.Value == membersSection && d.source == recordedFile:
+		case path == "" && name.Value == membersSection && d.source == currentFile:
+			d.fail(name, membersSection, "%s", MembersRemoved)
 		case k == nil:
 			d.fail(name, join(path, name.Value), "%s", d.unknownKey(path, name.Value, ks.Names()))
 		case twice:

@@ -168,6 +168,9 @@ func hasPort(address string) bool {
 
 // unknownVariable says what may have been meant by a variable's name.
 func unknownVariable(name string, ks Keys) string {
+	if isMembersVariable(name) {
+		return MembersRemoved
+	}
 	var known []string
 	ks.walk("", func(path string, k *Key) {
 		switch k.Value.(type) {

@@ -46,7 +46,7 @@ func (f inputFile) causes(err error) bool {
 // MissingFiles takes the same arguments as Parse, and reports the files that are named but do not exist. It
 // skips invalid settings, so it also works if Parse fails.
 func MissingFiles(name string, text []byte, environ ...string) (missing Problems) {
-	c, _ := parsePartly(name, text, environ) // Parse reports these errors
+	c, _ := parsePartly(currentFile, name, text, environ) // Parse reports these errors
 	if c == nil {
 		return nil
 	}

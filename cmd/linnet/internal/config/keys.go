@@ -80,7 +80,6 @@ func (c *Config) buildKeys() Keys {
 		{"delayed", with(changeable|editable, Group(c.Delayed.keys())), "Delayed messages, which the broker publishes at a later time. See docs/guides/delayed.md."},
 		{"cluster", with(restart|gatewayRestart|perNode, Group(c.Cluster.keys())), "High-availability cluster. The nodes replicate one store with Raft, so the cluster survives the loss " +
 			"of any one node. See docs/scale/cluster.md."},
-		{"members", Group(c.Members.keys()), "Scale-out. Members share the load and appear to clients as a single broker. See docs/scale/members.md."},
 		{"notices", with(changeable|editable, Group(c.Notices.keys())), "Presence events, published to $SYS/broker/connection/clients/CLIENT_ID when a client connects or " +
 			"disconnects. Clients can read them only if an ACL rule allows it."},
 		{"emqx", with(changeable|editable, Group(c.EMQX.keys())), "Compatibility with clients written for EMQX. See docs/migrate/coming-from-emqx.md."},

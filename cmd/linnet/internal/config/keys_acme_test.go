@@ -29,3 +29,11 @@ func TestACMESettings(t *testing.T) {
 		}
 	}
 }
+
+func validated(text string) (*Config, error) {
+	c, err := Parse("f", []byte(text))
+	if err != nil {
+		return nil, err
+	}
+	return c, c.Validate()
+}

@@ -26,7 +26,6 @@ type BridgeHTTP struct {
 	Timeout    time.Duration
 	Attempts   int // 0: the bridge decides
 
-	Member string // the name of this member, if it is one
 }
 
 // BridgeAnswer holds paths into the responses of an HTTP address.

@@ -39,8 +39,6 @@ type BridgeMQTT struct {
 	Unsubscribe    bool
 	State          string // both, here or off
 	StateTopic     string
-
-	Member string // appended to the client identifier, since each member has its own connection
 }
 
 // BridgeTopic is what a bridge shares with an MQTT broker.

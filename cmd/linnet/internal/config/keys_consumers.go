@@ -106,8 +106,5 @@ func (v *validation) consumerGroups() {
 		if g.Blocking == "dead_letter" && consumerOrders[g.Order] == mqtt.Unordered {
 			v.add(path+".refused.blocking", "no message blocks an unordered group; remove this setting, or set order")
 		}
-		if v.c.Members.Name != "" {
-			v.add(path, "%v", mqtt.ErrConsumerGroupWithMembers)
-		}
 	}
 }

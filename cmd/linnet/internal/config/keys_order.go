@@ -66,9 +66,6 @@ func (v *validation) order() {
 			v.add("access.order", "%s is listed but not configured; set access.%s, or remove it from the list", name, name)
 		}
 	}
-	if a.UserDatabase && v.c.Members.Name != "" {
-		v.add("access."+UserDatabase, "members do not share the user database; use files or an external database, or a cluster without members")
-	}
 	if a.InitialUsersFile != "" && !a.UserDatabase {
 		v.add("access.initial_users_file", "requires access.user_database; set that to true, or remove this setting")
 	}

@@ -59,16 +59,6 @@ func (r *Rule) IsOnOutcomes() bool {
 	return slices.ContainsFunc(r.Events, func(event string) bool { return event != "published" })
 }
 
-// rulesOfMembers rejects rules on outcomes.
-func (v *validation) rulesOfMembers() {
-	for i := range v.c.Rules {
-		if v.c.Rules[i].IsOnOutcomes() {
-			v.add(Element("rules", i)+".events", "outcomes are not supported with members, because no member knows all receivers of a message; "+
-				"use a single broker or a cluster, or have devices publish a reply")
-		}
-	}
-}
-
 // RuleState limits what a rule remembers.
 type RuleState struct {
 	MaximumKeys int
@@ -325,11 +315,8 @@ func (c *Config) BridgeForRule(r *Rule, number int) (b *Bridge, topic string) {
 	for _, k := range own.given() {
 		topic = k.settings.forRule(&r.To[number], suffix)
 	}
-	if len(own.MQTT.Topics) > 0 {
-		own.MQTT.Member = c.Members.Name
-		if r.Envelope { // its QoS applies; the last topic is the rule's own
-			own.MQTT.Topics[len(own.MQTT.Topics)-1].QoS = 2
-		}
+	if len(own.MQTT.Topics) > 0 && r.Envelope { // its QoS applies; the last topic is the rule's own
+		own.MQTT.Topics[len(own.MQTT.Topics)-1].QoS = 2
 	}
 	return &own, topic
 }

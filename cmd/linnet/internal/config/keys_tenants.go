@@ -92,9 +92,6 @@ func (v *validation) tenants() {
 	if !t.Enabled && (len(t.From)+len(t.Operators)+len(t.AcceptOld) > 0 || t.CreateOnLogin || t.Quota != mqtt.TenantQuota{}) {
 		v.add("tenants", needsTenants)
 	}
-	if t.Enabled && v.c.Members.Name != "" {
-		v.add("tenants.enabled", "members do not share tenants or their quotas; use a cluster with edge nodes instead")
-	}
 	if len(t.Operators) > 0 && !v.c.DefinesUsers() {
 		v.add("tenants.operators", "without users, any client could claim these names; set access.password_file or access.user_database")
 	}

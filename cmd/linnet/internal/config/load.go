@@ -7,7 +7,17 @@ import "github.com/linnetmq/linnet/internal/textfile"
 // Problems, and include the file name. The caller applies flags on top and calls
 // Validate.
 func Parse(name string, text []byte, environ ...string) (*Config, error) {
-	c, err := parsePartly(name, text, environ)
+	return parseWhole(currentFile, name, text, environ)
+}
+
+// ParseRecorded is like Parse, for a text from an archive or from the history of a file. Nobody can edit such a text, so it
+// may have a members section, which is skipped.
+func ParseRecorded(name string, text []byte, environ ...string) (*Config, error) {
+	return parseWhole(recordedFile, name, text, environ)
+}
+
+func parseWhole(from source, name string, text []byte, environ []string) (*Config, error) {
+	c, err := parsePartly(from, name, text, environ)
 	if err != nil {
 		return nil, err
 	}
@@ -15,14 +25,14 @@ func Parse(name string, text []byte, environ ...string) (*Config, error) {
 }
 
 // parsePartly is like Parse, but returns the valid settings along with any Problems.
-func parsePartly(name string, raw []byte, environ []string) (*Config, error) {
+func parsePartly(from source, name string, raw []byte, environ []string) (*Config, error) {
 	text, err := textfile.Decode(name, raw)
 	if err != nil {
 		return nil, err
 	}
 	c := Default()
 	c.FileName, c.text = name, &raw
-	d := &decoder{file: name, positions: c.positions, expands: true}
+	d := &decoder{file: name, positions: c.positions, expands: true, source: from}
 	d.document(text, "", Group(c.keys()))
 	c.tagged = c.ownersOf(d.expanded)
 	return c, c.overlay(d, environ)

@@ -30,7 +30,7 @@ func TestMistakesInFiles(t *testing.T) {
 		}},
 		{"a key twice", "sys:\n  interval: 1s\n  interval: 2s\n", []string{"f:3:3: sys.interval: already set on line 2; remove one of the entries"}},
 		{"a key that is a list", "[a]: 1", []string{
-			"f:1:1: found a list instead of a setting name; use data_dir, shutdown_timeout, runtime_changes, restart_spread, listeners, access, admin, capabilities, limits, tenants, sessions, queues, store, backups, history, consumers, delayed, cluster, members, notices, emqx, sparkplug, payloads, webhooks, bridges, rules, tables, sources, alarms, tracing, metrics, sys, log or profile",
+			"f:1:1: found a list instead of a setting name; use data_dir, shutdown_timeout, runtime_changes, restart_spread, listeners, access, admin, capabilities, limits, tenants, sessions, queues, store, backups, history, consumers, delayed, cluster, notices, emqx, sparkplug, payloads, webhooks, bridges, rules, tables, sources, alarms, tracing, metrics, sys, log or profile",
 		}},
 		{"a word that is not allowed", "log: {level: loud}", []string{`f:1:14: log.level: "loud" is not valid; use debug, info, warn or error`}},
 		{"a number too large", "capabilities: {maximum_qos: 3}", []string{`f:1:29: capabilities.maximum_qos: "3" is not valid; use an integer from 0 to 2`}},

@@ -33,7 +33,7 @@ func TestDefaultFile(t *testing.T) {
 		t.Fatalf("%v\n%s", err, uncomment(text))
 	}
 	for _, change := range Changes(Default(), c) {
-		if !slices.Contains([]string{"listeners", "store.topics", "history", "consumers", "payloads", "webhooks", "bridges", "rules", "tables", "sources", "access.ldap.groups", "admin.tls.certificates", "admin.users", "members.others", "emqx.rewrite", "emqx.subscriptions"}, change.Key) {
+		if !slices.Contains([]string{"listeners", "store.topics", "history", "consumers", "payloads", "webhooks", "bridges", "rules", "tables", "sources", "access.ldap.groups", "admin.tls.certificates", "admin.users", "emqx.rewrite", "emqx.subscriptions"}, change.Key) {
 			t.Errorf("%s has another default than the comment", change.Key)
 		}
 	}

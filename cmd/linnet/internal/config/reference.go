@@ -106,7 +106,10 @@ func Markdown() string {
 }
 
 // IsTopLevel reports whether a name is that of a top-level setting or section.
-func IsTopLevel(name string) bool { return new(Config).keys().named(name) != nil }
+// That includes the members section, so that such a file gets MembersRemoved.
+func IsTopLevel(name string) bool {
+	return name == membersSection || new(Config).keys().named(name) != nil
+}
 
 func lastName(key string) string { return key[strings.LastIndex(key, ".")+1:] }
 

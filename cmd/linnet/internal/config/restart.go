@@ -30,15 +30,10 @@ func needsRestart(from, to *Config) func(path string) bool {
 		switched = append(switched, "admin.trusted_headers")
 	}
 	// Backends and ACLs that were written for other listeners, or for tenants, could grant too much without those.
-	if ListenersNeedRestart(from, to) != "" || accessNeedsRestart(from, to) {
+	if ListenersNeedRestart(from, to) != "" || from.Tenants.Enabled != to.Tenants.Enabled {
 		switched = append(switched, "access", "tenants")
 	}
 	return func(path string) bool {
 		return restart.of(path) || isUnder(path, switched)
 	}
-}
-
-// accessNeedsRestart reports whether the access settings depend on one that needs a restart.
-func accessNeedsRestart(from, to *Config) bool {
-	return from.Tenants.Enabled != to.Tenants.Enabled || from.Members.Name != "" && to.Access.UserDatabase
 }

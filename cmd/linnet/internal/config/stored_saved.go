@@ -54,7 +54,7 @@ func (c *Config) WithText(text []byte, edits []StoredChange) (*Config, error) {
 func (c *Config) WithVersion(text []byte) (*Config, error) {
 	base, environ := c.WithoutStored(), *cmp.Or(c.environ, new([]string))
 	from, errFrom := Parse(c.FileName, c.Text(), environ...)
-	to, err := Parse(c.FileName, text, environ...)
+	to, err := ParseRecorded(c.FileName, text, environ...)
 	if err = cmp.Or(errFrom, err); err != nil {
 		return nil, err
 	}
@@ -133,8 +133,8 @@ func (c *Config) inListOrder(changes StoredChanges) StoredChanges {
 // Replayed returns the changes for an earlier text of the file that keep the saved settings and entries as they are with
 // the written text.
 func (all StoredChanges) Replayed(saved StoredChanges, name string, earlier, written []byte) StoredChanges {
-	from, _ := parsePartly(name, earlier, nil) // a variable of an !env value may be gone
-	to, _ := parsePartly(name, written, nil)
+	from, _ := parsePartly(recordedFile, name, earlier, nil) // a variable of an !env value may be gone
+	to, _ := parsePartly(recordedFile, name, written, nil)
 	if from == nil || to == nil {
 		return all
 	}
@@ -153,7 +153,7 @@ func (all StoredChanges) Replayed(saved StoredChanges, name string, earlier, wri
 
 // CheckReplayed is like CheckEnvTags for the changes that Replayed has taken from the written text, and that the file of c lacks.
 func (c *Config) CheckReplayed(before, after StoredChanges, written []byte) error {
-	last, _ := parsePartly(c.FileName, written, nil) // as in Replayed
+	last, _ := parsePartly(recordedFile, c.FileName, written, nil) // as in Replayed
 	if last == nil {
 		return nil
 	}

@@ -121,7 +121,7 @@ func CheckEditableSettings(values map[string]string) error {
 		case restart.of(path):
 			problems.Add(Place{}, path, "takes effect only after a restart; set it in the configuration file, or with a flag or an environment variable")
 		default:
-			problems.Add(Place{}, path, "the API does not change how logins are verified, the API's own settings, or members; edit the configuration file to change this one")
+			problems.Add(Place{}, path, "the API does not change how logins are verified, or the API's own settings; edit the configuration file to change this one")
 		}
 	}
 	return problems.Err()

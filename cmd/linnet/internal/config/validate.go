@@ -49,7 +49,6 @@ func (c *Config) Validate() error {
 	v.messageHistories()
 	v.consumerGroups()
 	v.cluster()
-	v.members()
 	v.store(&c.Store)
 	v.rates("limits", c.Limits.Connects, c.Limits.Messages, c.Limits.Bytes)
 	if n := len(c.Metrics.Topics); n > mqtt.MaximumWatches {

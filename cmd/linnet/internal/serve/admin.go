@@ -142,7 +142,6 @@ func (in *instance) startAdmin() (*admin, error) {
 	if a.handler, err = rest.New(options); err != nil {
 		return nil, errors.Join(err, a.audit.Close())
 	}
-	b.members.SetAPI(a.handler)
 	if a.page, err = dashboard.New(dashboard.Options{API: a.handler, OIDC: b.adminAuth.OIDC(), Name: brokerName(cfg), Notebook: srv.Notebook(stores.LoginsNotebook)}); err != nil {
 		return nil, errors.Join(err, a.Close())
 	}

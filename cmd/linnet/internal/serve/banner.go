@@ -151,7 +151,7 @@ func (s *summary) describeAccess(cfg *config.Config) {
 		s.local = true
 		s.access = "localhost only"
 		s.remoteHints = []string{"linnet passwd add users alice", "linnet serve --password-file users", "linnet serve --allow-anonymous"}
-		if cfg.Admin.Address != "" && cfg.RuntimeChanges && cfg.Store.Engine != config.None && cfg.Members.Name == "" && !cfg.DefinesUsers() {
+		if cfg.Admin.Address != "" && cfg.RuntimeChanges && cfg.Store.Engine != config.None && !cfg.DefinesUsers() {
 			add := "linnet users add alice"
 			if cfg.DataDir != config.DefaultData && cfg.Installation().DataDir == "" {
 				add += " --data " + cfg.DataDir

@@ -14,7 +14,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/consumers"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/members"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
 	"github.com/linnetmq/linnet/internal/payload"
 	"github.com/linnetmq/linnet/listeners"
@@ -34,7 +33,6 @@ type broker struct {
 	certs     *certificates.Set
 	shared    sharedAPI
 
-	members       *members.Set // nil without members
 	handshakes    handshakes
 	unusedSockets bool // see closeUnusedSockets; guarded by reloader.mu
 
@@ -62,13 +60,10 @@ type environment struct {
 // prepareServer is the component that creates the server, which all later ones use.
 func prepareServer(p *plan) startFunc {
 	cfg, log := p.config, p.log.Logger
-	others, err := members.New(cfg, log)
-	p.fail("members", err)
 	opts := ServerOptions(cfg, log)
-	opts.Members = others.Options(cfg)
 	opts.Store, opts.Lease, opts.WallClock = p.store, p.env.lease, p.env.clock
 	p.env.acme = &p.acme
-	b := &broker{Server: mqtt.New(opts), log: log, config: cfg, environment: p.env, certs: new(certificates.Set), members: others}
+	b := &broker{Server: mqtt.New(opts), log: log, config: cfg, environment: p.env, certs: new(certificates.Set)}
 	p.broker = b
 	p.report(b.SetOptions(opts)) // validates all options, which mqtt.New cannot report
 	return func() (running, error) {

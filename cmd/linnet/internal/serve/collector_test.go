@@ -42,7 +42,7 @@ func startCollector(ts *testscript.TestScript, neg bool, args []string) {
 				writeSpans(got, r.Header.Get("Authorization"), data)
 			}
 		default:
-			_, err = fmt.Fprintf(got, "webhook %s %s %s\n", r.Header.Get("X-Linnet-Member"), r.Header.Get("X-Linnet-Signature"), body)
+			_, err = fmt.Fprintf(got, "webhook %s %s\n", r.Header.Get("X-Linnet-Signature"), body)
 		}
 		if err != nil {
 			_, _ = fmt.Fprintf(got, "error %v\n", err) // a buffer takes everything

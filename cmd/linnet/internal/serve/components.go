@@ -43,7 +43,6 @@ func components() []component {
 		{stage: managementStage, prepare: prepareSlowParts},
 		{stage: managementStage, prepare: prepareBackups},
 		{stage: managementStage, prepare: prepareLeader},
-		{stage: managementStage, prepare: prepareMembers, reads: "members"},
 		{stage: managementStage, prepare: prepareHistory, reads: "history"}, // a reload can delete messages, so no change that can fail follows
 		{stage: managementStage, prepare: prepareReloads},
 		{stage: managementStage, prepare: prepareStoredChanges},

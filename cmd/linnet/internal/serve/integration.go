@@ -61,7 +61,8 @@ func prepareBridges(p *plan) startFunc {
 	b := p.broker
 	set := bridges.New(b.Server, &b.payloads, b.log)
 	b.bridges = set
-	apply := p.prepareActive(set.Prepare)
+	apply, err := set.Prepare(p.config)
+	p.report(err)
 	p.inspect(func() {
 		tables, ambiguous := bridges.DescribeTables(p.config)
 		p.notes, p.warnings = append(p.notes, tables...), append(p.warnings, ambiguous...)
@@ -71,7 +72,7 @@ func prepareBridges(p *plan) startFunc {
 		set.DeliverBacklog(b.migrated.BacklogUntil)
 		set.ReportNewStore(!b.migrated.CreatedAt.IsZero())
 		return running{
-			reload: trying(b.prepareBridges),
+			reload: trying(set.Prepare),
 			alarms: []alarms.Source{set.Alarms}, metrics: []prometheus.Collector{set}, manage: set.Manage,
 		}, apply()
 	}
@@ -112,20 +113,11 @@ func prepareSources(p *plan) startFunc {
 	b := p.broker
 	set := bridges.NewSources(b.Server, b.log)
 	b.sources = set
-	apply := p.prepareActive(set.Prepare)
-	return func() (running, error) {
-		return running{reload: trying(b.prepareSources), alarms: []alarms.Source{set.Alarms}, metrics: []prometheus.Collector{set}, manage: set.Manage}, apply()
-	}
-}
-
-// prepareActive validates all bridges or sources, and returns the function that starts those that this member runs now.
-func (p *plan) prepareActive(prepare func(*config.Config) (func() error, error)) (apply func() error) {
-	apply, err := prepare(p.config)
-	if err == nil && p.broker.members != nil {
-		apply, err = prepare(p.broker.activeConfig(p.config))
-	}
+	apply, err := set.Prepare(p.config)
 	p.report(err)
-	return apply
+	return func() (running, error) {
+		return running{reload: trying(set.Prepare), alarms: []alarms.Source{set.Alarms}, metrics: []prometheus.Collector{set}, manage: set.Manage}, apply()
+	}
 }
 
 // prepareDeadLetters is the component that shows the messages that targets have rejected.

@@ -24,7 +24,7 @@ func prepareClusterNode(p *plan) startFunc {
 	case cfg.Cluster.Address != "":
 		p.inspect(func() {
 			if !p.inUse {
-				p.inspectPeerPort("cluster.address", cmp.Or(cfg.Cluster.Listen, cfg.Cluster.Address))
+				p.inspectPeerPort(cmp.Or(cfg.Cluster.Listen, cfg.Cluster.Address))
 			}
 			if datadir.Exists(cfg.DataDir, datadir.ClusterDir) {
 				p.fail("listeners", replica.CheckListenerIDs(cfg))

@@ -95,9 +95,10 @@ func probed(socket io.Closer, err error) error {
 	return socket.Close()
 }
 
-// inspectPeerPort probes the port for other nodes or members. Its address belongs to one host, and a check often runs on
+// inspectPeerPort probes the port for other nodes. Its address belongs to one host, and a check often runs on
 // another, so only a port that is in use is an error.
-func (p *plan) inspectPeerPort(key, address string) {
+func (p *plan) inspectPeerPort(address string) {
+	const key = "cluster.address"
 	if err := probePort(address); errors.Is(err, syserr.EADDRINUSE) {
 		p.fail(key, err)
 	} else if err != nil {

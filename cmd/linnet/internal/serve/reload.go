@@ -190,12 +190,9 @@ func (r *reloader) switchTo(next *config.Config, save ...reloadFunc) (done rest.
 	if why := config.ListenersNeedRestart(r.current, next); why != "" {
 		r.logs.Warn("changing these listeners requires a restart", "reason", why)
 	}
-	members := next.Members
 	next.Keep(r.current)
 	if len(done.WaitingForRestart) > 0 && len(done.Changed) > 0 {
-		mixed := next.Clone()
-		mixed.Members = members // the last member runs without others until its restart
-		if err := mixed.Validate(); err != nil {
+		if err := next.Clone().Validate(); err != nil {
 			return rest.Reloaded{}, fmt.Errorf("some changes depend on %s; apply them with linnet reload --restart: %w", strings.Join(done.WaitingForRestart, ", "), err)
 		}
 	}
@@ -288,7 +285,7 @@ func release(changes []change) {
 // written file may be valid, and a bridge never receives what is published while it is absent.
 const rereadDelay = 200 * time.Millisecond
 
-// removesAny reports whether next lacks any of the current listeners, histories, bridges, rules, webhooks, accounts and members.
+// removesAny reports whether next lacks any of the current listeners, histories, bridges, rules, webhooks and accounts.
 func removesAny(next, now *config.Config) bool {
 	bridges, rules := make(map[string]bool), make(map[string]bool)
 	for i := range next.Bridges {
@@ -297,7 +294,7 @@ func removesAny(next, now *config.Config) bool {
 	for i := range next.Rules {
 		rules[next.Rules[i].Name] = true
 	}
-	return len(next.Members.Others) < len(now.Members.Others) || len(next.History) < len(now.History) || len(next.Consumers) < len(now.Consumers) ||
+	return len(next.History) < len(now.History) || len(next.Consumers) < len(now.Consumers) ||
 		len(next.Webhooks) < len(now.Webhooks) || len(next.Admin.Users) < len(now.Admin.Users) || len(now.ListenersNotIn(next)) > 0 ||
 		slices.ContainsFunc(now.Bridges, func(b config.Bridge) bool { return !bridges[b.Name] }) ||
 		slices.ContainsFunc(now.Rules, func(r config.Rule) bool { return !rules[r.Name] })

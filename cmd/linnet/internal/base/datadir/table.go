@@ -62,8 +62,6 @@ const (
 	Checked
 	// Login files disable the management API if they are damaged, so "config check" validates them if the API is on.
 	Login
-	// Compared files should be equivalent on all members, which report a difference.
-	Compared
 	// Archived files are part of an archive of the whole broker.
 	Archived
 	// Preserved files stay in place when an archive is restored. All others are set aside.
@@ -83,8 +81,8 @@ type Entry struct {
 
 // table lists everything that the program uses at the top level of a data directory.
 var table = []Entry{
-	{Name: BansFile, Flags: Replicated | BackedUp | Archived | Compared | Checked, Empty: "{\"bans\":[]}\n", validate: opens(limits.OpenBans)},
-	{Name: KeysFile, Flags: Private | Replicated | BackedUp | Archived | Compared | Login, Empty: "[]\n", validate: opens(rest.OpenKeys)},
+	{Name: BansFile, Flags: Replicated | BackedUp | Archived | Checked, Empty: "{\"bans\":[]}\n", validate: opens(limits.OpenBans)},
+	{Name: KeysFile, Flags: Private | Replicated | BackedUp | Archived | Login, Empty: "[]\n", validate: opens(rest.OpenKeys)},
 	{Name: SecretFile, Flags: Private | Replicated | Removable | Archived | Login, validate: opens(readSecret)},
 	{Name: TicketsFile, Flags: Private | Replicated | Removable, validate: tlsconf.CheckTickets},
 	{Name: ACMEFile, Flags: Private | Replicated | Removable | Archived}, // package acme validates it

@@ -225,7 +225,7 @@ func (h ConfigHistory) MayHaveRememberKey() bool {
 		if !bytes.Contains(content, []byte("remember_key")) {
 			return false
 		}
-		cfg, err := config.Parse(h.Path, content)
+		cfg, err := config.ParseRecorded(h.Path, content)
 		return err != nil || cfg.Access.RememberKey.Inline() != ""
 	})
 }

@@ -42,7 +42,7 @@ func NewCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *cobra.C
 			"it: ca.pem, ca.key, server.pem and server.key. Each --client adds a client\n" +
 			"certificate for mTLS: NAME.pem and NAME.key. Keys use ECDSA P-256. Use --rsa for\n" +
 			"2048-bit RSA keys, which some small devices require, such as those running Tasmota.\n\n" +
-			"Each --machine adds HOST.pem and HOST.key, which cluster nodes and members use to\n" +
+			"Each --machine adds HOST.pem and HOST.key, which cluster nodes use to\n" +
 			"authenticate each other. It is safer to give them a separate CA: use another --dir.\n" +
 			"Each --edge adds NAME.pem and NAME.key, with which edge nodes join a cluster.\n\n" +
 			"If ca.pem and ca.key already exist, they are reused, so you can add clients\n" +
@@ -59,7 +59,7 @@ func NewCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *cobra.C
 	flags.StringVar(&f.dir, "dir", "certs", "output `directory`, created if it does not exist")
 	flags.StringSliceVar(&f.hosts, "host", nil, "host `name` or IP address that clients use to reach the server (default localhost, 127.0.0.1, ::1)")
 	flags.StringSliceVar(&f.clients, "client", nil, "issue a client certificate for this user `name`; if a server certificate exists, none is generated unless --host is set")
-	flags.StringSliceVar(&f.nodes, "machine", nil, "`host` name or address of a cluster node or member, as its peers reach it")
+	flags.StringSliceVar(&f.nodes, "machine", nil, "`host` name or address of a cluster node, as its peers reach it")
 	flags.StringSliceVar(&f.edges, "edge", nil, "issue a certificate with this `name` for one or more edge nodes of a cluster")
 	flags.BoolVar(&f.rsa, "rsa", false, "generate RSA keys, for devices that do not support ECDSA")
 	flags.IntVar(&f.days, "days", 365, "validity of the certificates, as a `number` of days")

@@ -72,7 +72,7 @@ func (*FuncText) Type() string { return "func" }
 
 // selectors are the flags of the management commands that narrow what a command applies to.
 var selectors = []string{
-	"client", "filter", "group", "ip", "listener", "member", "network", "publisher", "role", "search", "serial", "tenant", "topic", "username",
+	"client", "filter", "group", "ip", "listener", "network", "publisher", "role", "search", "serial", "tenant", "topic", "username",
 }
 
 // selectingArguments are the optional arguments, as in a usage line, that narrow what a command applies to.

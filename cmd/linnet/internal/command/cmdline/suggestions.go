@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/suggest"
 )
 
@@ -166,6 +167,8 @@ func suggestForWord(cmd *cobra.Command, word string) string {
 	switch {
 	case strings.HasPrefix(word, "\u2013"), strings.HasPrefix(word, "\u2014"), strings.HasPrefix(word, "\u2212"):
 		return "it starts with a typographic dash, as inserted by word processors; retype it with -"
+	case !cmd.HasParent() && word == "members":
+		return config.MembersRemoved
 	case serves && noNumber == nil:
 		return "use linnet -p " + word + " to set the port"
 	case serves && isConfiguration(word):
@@ -241,10 +244,16 @@ var expectedValues = map[string]string{
 	"int": "an integer", "int64": "an integer", "uint": "a non-negative integer", "bool": "true or false", "uint8": "an integer from 0 to 255",
 }
 
+// memberFlags are refused with config.MembersRemoved.
+var memberFlags = []string{"--member", "--member-peers", "--all-members"}
+
 func unknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) string {
 	words := []string{"--" + unknown.GetSpecifiedName()}
 	if letters := unknown.GetSpecifiedShortnames(); letters != "" {
 		words = []string{"-" + unknown.GetSpecifiedName(), "--" + letters} // a long name with one dash, perhaps
+	}
+	if long := words[len(words)-1]; slices.Contains(memberFlags, long) {
+		return "flag " + long + ": " + config.MembersRemoved
 	}
 	var known []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {

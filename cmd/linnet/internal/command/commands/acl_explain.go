@@ -40,8 +40,7 @@ func newACLExplain(std cli.Streams) *cobra.Command {
 		Long: "Evaluate a request against the ACL rules of a configuration, or against ACL files and\n" +
 			"then ledgers, and show every rule that was checked. The exit code is 0 if the request\n" +
 			"is allowed, and 1 if it is denied or the result depends on the password. Bans and\n" +
-			"client certificates are not considered. With members, use the files of the member that\n" +
-			"holds the client's session; \"linnet members status\" shows whether the files differ.\n" +
+			"client certificates are not considered.\n" +
 			"Without files, or if the configuration enables the user database, the running broker is\n" +
 			"asked, which also considers bans.\n\n" +
 			"  linnet acl explain --config linnet.yaml --username joe --action connect\n" +

@@ -247,10 +247,6 @@ var examples = map[string][]string{
 	"cluster status": {"linnet cluster status --wait 2m"},
 	"cluster revoke": {"linnet cluster revoke edge-1", "linnet cluster revoke --undo edge-1"},
 	"cluster add":    {"linnet cluster add node4:7401"},
-	"members": {
-		"linnet members status",
-		"linnet members leave --wait 30m",
-	},
 	"backup": {
 		"linnet backup --output linnet.tar",
 		"linnet backup before-upgrade",

@@ -25,7 +25,7 @@ var groupNames = []struct{ title, names string }{
 	{"Monitoring and troubleshooting", "status stats top alarms connections drops why trace log-level changes diagnose"},
 	{"Security", "users groups roles tenants passwd acl certs accounts keys bans"},
 	{"Data integration", "rules bridges sources"},
-	{"Clustering and storage", "cluster members backup restore backups store"},
+	{"Clustering and storage", "cluster backup restore backups store"},
 	{"Other commands", "completion version"},
 }
 

@@ -25,8 +25,8 @@ func newPasswd(std cli.Streams) *cobra.Command {
 		Long: "Manage a password file, which has one username and password hash per line. Files\n" +
 			"created by mosquitto_passwd are supported. A running broker picks up changes within\n" +
 			"two seconds and disconnects clients whose user was deleted or whose password changed.\n" +
-			"Members do not share users, so update the file on each member. In a cluster, change\n" +
-			"the file on the leader, or run \"linnet reload\" on the node afterward.\n\n" +
+			"In a cluster, change the file on the leader, or run \"linnet reload\" on the node\n" +
+			"afterward.\n\n" +
 			"On a terminal, the command prompts for the password without echoing it. In scripts,\n" +
 			"pass the password on standard input or with --password-file; only the first line is read.",
 		Args: cmdline.NoCommand,

@@ -71,7 +71,7 @@ func newRoot(std cli.Streams) *cobra.Command {
 	root.SetFlagErrorFunc(cmdline.FlagError)
 	server := newServe(std)
 	root.AddCommand(
-		server, pubsub.NewPub(std), pubsub.NewSub(std), newBench(std), newPasswd(std), newACL(std), newConfig(std), newCerts(std), setup.NewCommand(std, serve.CheckConfig), newCluster(std), manage.NewMembers(std),
+		server, pubsub.NewPub(std), pubsub.NewSub(std), newBench(std), newPasswd(std), newACL(std), newConfig(std), newCerts(std), setup.NewCommand(std, serve.CheckConfig), newCluster(std),
 		storecmd.NewCommand(std, lockData), storecmd.NewRestore(std, lockData), newVersion(std),
 	)
 	root.AddCommand(manage.Commands(std, tryRules)...)

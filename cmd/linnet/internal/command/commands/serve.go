@@ -21,7 +21,7 @@ var flagGroups = []struct {
 }{
 	{"Broker Options", []string{
 		"config", "port", "host", "wsport", "wspath", "tls-port", "wss-port", "cert", "key", "ca", "unix", "http", "admin",
-		"allow-anonymous", "password-file", "acl-file", "data", "cluster", "cluster-peers", "cluster-join", "member", "member-peers", "durability", "shutdown-timeout",
+		"allow-anonymous", "password-file", "acl-file", "data", "cluster", "cluster-peers", "cluster-join", "durability", "shutdown-timeout",
 	}},
 	{"Logging Options", []string{"debug", "log-level", "log-format", "log-file", "log-enable"}},
 	{"Common Options", []string{"help"}},

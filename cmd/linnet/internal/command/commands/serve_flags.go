@@ -30,8 +30,6 @@ type serveFlags struct {
 	durability                string
 	cluster                   string
 	clusterPeers, clusterJoin []string
-	member                    string
-	members                   []string
 	passwordFile, aclFile     string
 	allowAnonymous            bool
 	shutdownTimeout           time.Duration
@@ -65,8 +63,6 @@ func (f *serveFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.cluster, "cluster", "", "cluster address of this node, as `host:port`; see docs/scale/cluster.md")
 	flags.StringSliceVar(&f.clusterPeers, "cluster-peers", nil, "`addresses` of all cluster nodes")
 	flags.StringSliceVar(&f.clusterJoin, "cluster-join", nil, "run as an edge node, without data, of the cluster at these `addresses`")
-	flags.StringVar(&f.member, "member", "", "member `name` of this broker, or name=host:port; see docs/scale/members.md")
-	flags.StringSliceVar(&f.members, "member-peers", nil, "all members as `name=host:port`; for a member that is a cluster, repeat its name for each node")
 	cmdline.DurationVar(flags, &f.shutdownTimeout, "shutdown-timeout", 10*time.Second, "time allowed for delivering pending messages at shutdown")
 	flags.StringVarP(&f.configFile, "config", "c", "", "configuration `file`: Linnet's YAML, mosquitto.conf or hmq's JSON (default: $LINNET_CONFIG)")
 	flags.BoolVarP(&f.debug, "debug", "d", false, "enable debug logging, which includes all client activity")
@@ -100,9 +96,6 @@ func (f *serveFlags) config(flags *pflag.FlagSet, environ []string) (*config.Con
 		}
 	}
 	if err := f.comqtt.apply(cfg, flags); err != nil {
-		return nil, err
-	}
-	if err := f.membership(&cfg.Members, flags); err != nil {
 		return nil, err
 	}
 	f.applyOther(cfg, flags)
@@ -297,30 +290,4 @@ func (f *serveFlags) applyOther(cfg *config.Config, flags *pflag.FlagSet) {
 	if flags.Changed("log-level") {
 		cfg.Log.Level = f.logLevel
 	}
-}
-
-// membership applies --member and --member-peers.
-func (f *serveFlags) membership(m *config.Members, flags *pflag.FlagSet) error {
-	if flags.Changed("member") {
-		name, address, given := strings.Cut(f.member, "=")
-		if m.Name = name; given {
-			m.Address = address
-		}
-	}
-	if !flags.Changed("member-peers") {
-		return nil
-	}
-	m.Others = nil
-	for _, entry := range f.members {
-		name, address, ok := strings.Cut(entry, "=")
-		if !ok {
-			return cli.Usagef("flag --member-peers: invalid entry %q; use name=host:port, as in a=127.0.0.1:7411,b=127.0.0.1:7412", entry)
-		}
-		i := slices.IndexFunc(m.Others, func(o config.Member) bool { return o.Name == name })
-		if i < 0 {
-			i, m.Others = len(m.Others), append(m.Others, config.Member{Name: name})
-		}
-		m.Others[i].Addresses = append(m.Others[i].Addresses, address)
-	}
-	return nil
 }

@@ -19,7 +19,7 @@ var listings = map[string]string{
 var aliases = map[string]string{
 	"bans remove": "delete", "bridges refused get": "show", "bridges try": "test", "cluster remove": "delete",
 	"cluster status": "list show", "config show": "list", "history": "histories", "keys create": "add", "keys revoke": "delete",
-	"members status": "list show", "passwd add": "set", "retained get": "show", "rules try": "test",
+	"passwd add": "set", "retained get": "show", "rules try": "test",
 	"subscriptions remove": "delete", "tenants create": "add", "consumers dead-letters get": "show",
 	"bridges": "bridge", "clients": "client", "listeners": "listener", "rules": "rule", "users": "user", "consumers": "consumer",
 }

@@ -13,7 +13,7 @@ func TestStandardVerbs(t *testing.T) {
 		"list show add delete":     "keys cluster",
 		"list show delete":         "sessions backups",
 		"list add delete":          "bans subscriptions passwd",
-		"list show":                "clients topics sources members config",
+		"list show":                "clients topics sources config",
 		"list":                     "alarms changes connections delayed drops certs",
 	} {
 		for noun := range strings.FieldsSeq(nouns) {

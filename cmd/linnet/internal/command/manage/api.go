@@ -27,7 +27,6 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/internal/textfile"
-	"github.com/linnetmq/linnet/rest"
 )
 
 // Timeouts for a query, other than a stream, and for an action, which may be a reload or a copy of a large
@@ -40,7 +39,6 @@ const (
 // apiFlags specify the management API's address and the credentials for it.
 type apiFlags struct {
 	url, key, keyFile, data string
-	member                  string
 	tls                     tlsFlags
 	json                    bool
 	localOnly               bool // ignore the environment, which may describe another broker
@@ -60,7 +58,6 @@ func (f *apiFlags) register(to *pflag.FlagSet) {
 	flags.StringVar(&f.keyFile, "api-key-file", "", "read the API key from the first line of this `file`")
 	f.tls.register(flags)
 	flags.StringVar(&f.data, "data", config.FindData(), "the broker's data `directory`, used to find the API URL and the admin secret")
-	flags.StringVar(&f.member, "member", "", "`name` of another member to query (read-only requests)")
 	flags.BoolVar(&f.json, "json", false, "print JSON; lists have one entry per line")
 	flags.VisitAll(func(flag *pflag.Flag) { flag.Annotations = map[string][]string{cmdline.APIFlag: nil} })
 	to.AddFlagSet(flags)
@@ -71,7 +68,7 @@ func (f *apiFlags) register(to *pflag.FlagSet) {
 // If none of them has a URL, an API key is sent to the default address, since its user may have no access to the
 // data directory. The admin secret is not: the directory's broker is not there, and another program may be.
 func (f *apiFlags) client() (*apiClient, error) {
-	c, pinned := &apiClient{base: cmp.Or(f.url, f.getenv("LINNET_API")), member: f.member}, ""
+	c, pinned := &apiClient{base: cmp.Or(f.url, f.getenv("LINNET_API"))}, ""
 	if c.base == "" {
 		text, err := os.ReadFile(filepath.Join(f.data, datadir.URLFile))
 		switch c.dataDir = f.data; {
@@ -199,7 +196,6 @@ func (f *apiFlags) credentials(c *apiClient) error {
 // apiClient is a client of the management API.
 type apiClient struct {
 	base, key, secret string
-	member            string // "": the one at base
 	http              *http.Client
 	dataDir           string    // where the URL was looked for; "" if the user gave one
 	unresolved        *apiFlags // not nil while dataDir has no URL; see resolve
@@ -207,8 +203,6 @@ type apiClient struct {
 	warnings []string // about the changes so far
 	confirms bool     // requests have restext.ConfirmHeader
 
-	changedMember string // the only member that a change has applied to; "": there was no such change
-	memberNotice  string // replaces the default notice about that; %s is the member
 }
 
 // apiError is an error response from the API.
@@ -301,9 +295,6 @@ func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.V
 	if c.confirms {
 		r.Header.Set(restext.ConfirmHeader, restext.ConfirmLockouts)
 	}
-	if c.member != "" {
-		r.Header.Set(rest.MemberHeader, c.member)
-	}
 	if c.key != "" {
 		r.Header.Set("Authorization", "Bearer "+c.key)
 	} else {
@@ -312,9 +303,6 @@ func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.V
 	resp, err := c.http.Do(r)
 	if err != nil {
 		return nil, c.unreachable(err)
-	}
-	if member := resp.Header.Get(rest.MemberOnlyHeader); member != "" {
-		c.changedMember = member
 	}
 	if warnings := restext.WarningsIn(resp.Header); warnings != nil {
 		c.warnings = append(c.warnings, warnings...)

@@ -77,11 +77,7 @@ func newAddBan() *cobra.Command {
 			if duration > 0 {
 				in.Until = time.Now().Add(duration).UTC().Truncate(time.Second)
 			}
-			if err := api.call(ctx, http.MethodPost, "/bans", nil, in, nil); err != nil {
-				return err
-			}
-			api.memberNotice = "this ban applies only to member %s; add it on the other members too"
-			return nil
+			return api.call(ctx, http.MethodPost, "/bans", nil, in, nil)
 		})
 	f.criteria(cmd)
 	cmdline.DurationVar(cmd.Flags(), &duration, "for", 0, "`duration` of the ban, such as 24h or 7d (default: until it is removed)")

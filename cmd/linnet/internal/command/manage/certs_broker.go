@@ -28,7 +28,7 @@ func NewCertsBroker(std cli.Streams, to *pflag.FlagSet) *CertsBroker {
 	b, all := &CertsBroker{std: std}, pflag.NewFlagSet("", pflag.ContinueOnError)
 	b.flags.register(all)
 	all.VisitAll(func(f *pflag.Flag) {
-		if f.Name != "json" && f.Name != "member" {
+		if f.Name != "json" {
 			to.AddFlag(f)
 		}
 	})

@@ -98,12 +98,6 @@ func (f *clientFlags) list(ctx context.Context, api *apiClient, std cli.Streams,
 	if f.recent.apply(query) {
 		columns, cells = recentColumns, (*clientEntry).recentCells
 	}
-	if !f.recent.problems && api.coversMembers(ctx) {
-		query.Set("all_members", "true")
-		others := cells
-		columns = slices.Insert(slices.Clone(columns), 1, "MEMBER")
-		cells = func(c *clientEntry) []string { return slices.Insert(others(c), 1, c.Member) }
-	}
 	return printPages(ctx, api, std, pages{"/clients", "clients", query, f.limit}, newTable(std.Out, f.json, columns...).ifEmpty(std.Err, "no matching clients or sessions"), cells)
 }
 
@@ -208,7 +202,6 @@ func newDeleteSession(std cli.Streams) *cobra.Command {
 					return err
 				}
 			}
-			api.memberNotice = "this deletes sessions only on member %s; run it on the other members too" // "linnet sessions" lists the sessions of all members
 			deleted, err := api.deleteAll(ctx, "/clients", query)
 			return errors.Join(err, std.Print(plural(deleted, "session")+" deleted\n"))
 		})

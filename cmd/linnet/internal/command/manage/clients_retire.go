@@ -108,7 +108,6 @@ func (f *retireFlags) apply(ctx context.Context, api *apiClient, id string, r *a
 		if err := api.call(ctx, http.MethodPost, "/bans", nil, rest.Ban{ClientID: id, Reason: "retired"}, nil); err != nil {
 			return err
 		}
-		api.memberNotice = "this ban applies only to member %s; add it on the other members too"
 	}
 	err := api.call(ctx, http.MethodPost, clientPath(id)+"/retirement", nil, r, nil)
 	if err != nil && f.ban {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"path"
@@ -59,10 +58,6 @@ func apiCommand(use, short, long string, f *apiFlags, minArgs, maxArgs int, run 
 			}
 			err = run(cmd.Context(), api, args)
 			api.printWarnings(cmd.ErrOrStderr())
-			if api.changedMember != "" {
-				notice := cmp.Or(api.memberNotice, "this command applies only to member %s; to apply it to another member, run it there")
-				cli.Eprintf(cmd.ErrOrStderr(), "linnet: "+notice+"\n", printable(api.changedMember))
-			}
 			return err
 		},
 	}
@@ -96,7 +91,7 @@ func printPages[E any](ctx context.Context, api *apiClient, std cli.Streams, p p
 	if p.limit < 0 {
 		return cli.Usagef("invalid --limit %d; use a positive number, or 0 for all", p.limit)
 	}
-	more, omitted := true, map[string]error{}
+	more := true
 	for left := p.limit; more && (p.limit == 0 || left > 0); {
 		size := pageSize
 		if p.limit > 0 {
@@ -111,7 +106,6 @@ func printPages[E any](ctx context.Context, api *apiClient, std cli.Streams, p p
 		if err != nil {
 			return err
 		}
-		addOmissions(omitted, body)
 		left -= n
 		more = next != ""
 		p.query.Set("cursor", next)
@@ -122,7 +116,7 @@ func printPages[E any](ctx context.Context, api *apiClient, std cli.Streams, p p
 	if more {
 		cli.Eprintf(std.Err, "linnet: showing the first %d entries; use --limit 0 to print all\n", p.limit)
 	}
-	return errors.Join(slices.Collect(maps.Values(omitted))...)
+	return nil
 }
 
 // listOf decodes a page whose entries are under key.

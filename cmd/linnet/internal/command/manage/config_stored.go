@@ -21,7 +21,7 @@ import (
 	"github.com/linnetmq/linnet/internal/apitypes"
 )
 
-func (f *apiFlags) isRemote() bool { return cmp.Or(f.url, os.Getenv("LINNET_API"), f.member) != "" }
+func (f *apiFlags) isRemote() bool { return cmp.Or(f.url, os.Getenv("LINNET_API")) != "" }
 
 // isStopped reports whether the flags refer to the data directory of a broker that is not running. An API key without
 // --data is meant for the default address, as in client.
@@ -124,7 +124,7 @@ func newExportChanges(std cli.Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&secrets, "secrets", false, "include secrets and password hashes, by reading the data directory")
 	return withOffline(cmd, func(cmd *cobra.Command) bool { return secrets || f.isStopped(cmd) }, func([]string) error {
 		if f.isRemote() {
-			return cli.Usagef("the API never returns secrets; use --secrets on the broker's host, without --api, --member or LINNET_API")
+			return cli.Usagef("the API never returns secrets; use --secrets on the broker's host, without --api or LINNET_API")
 		}
 		changes, err := localChanges(f.data)
 		if err != nil {

@@ -37,7 +37,6 @@ var diagnosticRoutes = map[string]string{
 	"store.json":     "/api/v1/store",
 	"backups.json":   "/api/v1/backups",
 	"cluster.json":   "/api/v1/cluster",
-	"members.json":   "/api/v1/members",
 	"metrics.txt":    "/metrics",
 	"goroutines.txt": "/debug/pprof/goroutine?debug=1",
 	"heap.pprof":     "/debug/pprof/heap",

@@ -105,8 +105,8 @@ func (c *lineCounter) Write(b []byte) (int, error) {
 func newDeleteHistory(entries entryCommands) *cobra.Command {
 	std, yes, byName := entries.std, false, false
 	cmd := apiCommand("delete TOPIC|FILTER", "Delete the history of a topic, or of all topics that match a filter",
-		"Delete the messages on these topics from all histories, on all members. The\n"+
-			"command asks for confirmation. Retained messages are not affected; see\n\"linnet retained delete\".", &apiFlags{}, 1, 1,
+		"Delete the messages on these topics from all histories. The command asks for\n"+
+			"confirmation. Retained messages are not affected; see \"linnet retained delete\".", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if byName {
 				return entries.deleteNamed(ctx, api, args[0])

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -78,46 +77,33 @@ func formatValue(v any) string {
 }
 
 func newStats(std cli.Streams) *cobra.Command {
-	f, allMembers, all := &apiFlags{}, false, false
+	f, all := &apiFlags{}, false
 	cmd := apiCommand("stats", "Show the statistics of a running broker",
 		"Show a summary of the statistics of a running broker. Totals cover the time since\n"+
 			"the broker started. Use --all or --json for every counter.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			query := url.Values{}
-			if allMembers {
-				query.Set("all_members", "true")
-			}
 			var raw json.RawMessage
-			err := api.call(ctx, http.MethodGet, "/stats", query, nil, &raw)
-			switch {
-			case err != nil:
+			if err := api.call(ctx, http.MethodGet, "/stats", nil, nil, &raw); err != nil {
 				return err
-			case all || f.json:
-				err = showObject(std.Out, f.json, raw)
-			default:
-				err = showStatsSummary(std, raw, countInternal(ctx, api, query))
-				if err == nil && !allMembers {
-					err = std.Print(diskSummary(ctx, api))
-				}
 			}
-			lacks := map[string]error{}
-			addOmissions(lacks, raw)
-			return errors.Join(err, errors.Join(slices.Collect(maps.Values(lacks))...))
+			if all || f.json {
+				return showObject(std.Out, f.json, raw)
+			}
+			if err := showStatsSummary(std, raw, countInternal(ctx, api)); err != nil {
+				return err
+			}
+			return std.Print(diskSummary(ctx, api))
 		})
 	cmd.Flags().BoolVar(&all, "all", false, "print every counter instead of a summary")
-	cmd.Flags().BoolVar(&allMembers, "all-members", false, "show totals across all members")
 	return cmd
 }
 
 // internalCounts is how much the broker's own sessions add to clients_connected and sessions_offline.
 type internalCounts struct{ connected, offline int64 }
 
-// countInternal counts the broker's own sessions on the members that the query of /stats selects. It returns
-// nil if they cannot be listed, which must not prevent the summary.
-func countInternal(ctx context.Context, api *apiClient, statsQuery url.Values) *internalCounts {
-	query := maps.Clone(statsQuery)
-	query.Set("search", mqtt.CollectorPrefix)
-	query.Set("limit", digits(pageSize))
+// countInternal counts the broker's own sessions. It returns nil if they cannot be listed, which must not prevent the summary.
+func countInternal(ctx context.Context, api *apiClient) *internalCounts {
+	query := url.Values{"search": {mqtt.CollectorPrefix}, "limit": {digits(pageSize)}}
 	var n internalCounts
 	for {
 		var page struct {
@@ -132,7 +118,7 @@ func countInternal(ctx context.Context, api *apiClient, statsQuery url.Values) *
 			case !c.isInternal(): // the search also matches usernames and substrings
 			case !c.Connected:
 				n.offline++
-			case !strings.HasPrefix(c.ClientID, mqtt.MemberPrefix): // clients_connected omits links between members
+			default:
 				n.connected++
 			}
 		}
@@ -157,7 +143,6 @@ func showStatsSummary(std cli.Streams, raw json.RawMessage, internal *internalCo
 	size := bytesize.Format
 	line("version", s.Version)
 	line("uptime", uptimeText(s.UptimeSeconds))
-	line("members", strings.Join(s.Members, ", "))
 	clients := fmt.Sprintf("%d connected (peak %d), %s", s.ClientsConnected, s.ClientsMaximum, plural(s.SessionsOffline, "offline session"))
 	switch {
 	case internal == nil:

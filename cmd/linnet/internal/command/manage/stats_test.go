@@ -35,14 +35,14 @@ func TestStatsSummarySeparatesInternalSessions(t *testing.T) {
 		"4 connected (peak 9), 3 offline sessions\nsubscriptions":                             {"": `{"clients":[{"client_id":"my-linnet:1","connected":true}]}`},
 		"2 connected (peak 9 including internal), 1 offline session\ninternal       2 connected, 2 offline (": {
 			"":  `{"clients":[{"client_id":"linnet:bridge:a","connected":true},{"client_id":"linnet:bridge:b"}],"next":"2"}`,
-			"2": `{"clients":[{"client_id":"linnet:bridge:rule:r","connected":true},{"client_id":"linnet:member:b","connected":true},{"client_id":"linnet:member:c"}]}`,
+			"2": `{"clients":[{"client_id":"linnet:bridge:rule:r","connected":true},{"client_id":"linnet:bridge:c"}]}`,
 		},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			switch query := r.URL.Query(); {
 			case r.URL.Path == "/api/v1/stats":
 				_, _ = io.WriteString(w, `{"clients_connected":4,"clients_maximum":9,"sessions_offline":3}`)
-			case pages == nil || query.Get("all_members") != "true":
+			case pages == nil:
 				w.WriteHeader(http.StatusServiceUnavailable)
 			default:
 				_, _ = io.WriteString(w, pages[query.Get("cursor")])
@@ -51,7 +51,7 @@ func TestStatsSummarySeparatesInternalSessions(t *testing.T) {
 		t.Cleanup(server.Close)
 		var out strings.Builder
 		cmd := newStats(cli.Streams{Out: &out, Err: io.Discard})
-		cmd.SetArgs([]string{"--all-members", "--api", server.URL, "--api-key", "k"})
+		cmd.SetArgs([]string{"--api", server.URL, "--api-key", "k"})
 		if err := cmd.ExecuteContext(t.Context()); err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("%v, have\n%s\nwant\n%s", err, out.String(), want)
 		}

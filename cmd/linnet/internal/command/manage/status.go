@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -47,7 +46,7 @@ func newStatus(std cli.Streams) *cobra.Command {
 					"status": health, "alarms": list.Alarms, "stats": stats, "clients_with_problems": troubled, "store": node.Store,
 				})
 			} else if err = std.Print(text + troubled.String() + "\n"); err == nil {
-				if err = showStatsSummary(std, stats, countInternal(ctx, api, url.Values{})); err == nil {
+				if err = showStatsSummary(std, stats, countInternal(ctx, api)); err == nil {
 					err = std.Print(originSummary(node.Store) + diskSummary(ctx, api) + listenerSummary(node.Listeners) + integrationSummary(ctx, api))
 				}
 			}

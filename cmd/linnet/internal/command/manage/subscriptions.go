@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -25,11 +24,6 @@ func newSubscriptions(std cli.Streams) *cobra.Command {
 			set(q, "filter", filter)
 			set(q, "topic", topic)
 			columns, cells := []string{"CLIENT", "FILTER", "QOS", "STATE", "SINCE"}, (*subscriptionEntry).cells
-			if api.coversMembers(ctx) {
-				q.Set("all_members", "true")
-				columns = slices.Insert(columns, 1, "MEMBER")
-				cells = func(s *subscriptionEntry) []string { return slices.Insert(s.cells(), 1, s.Member) }
-			}
 			return printPages(ctx, api, std, pages{"/subscriptions", "subscriptions", q, limit}, newTable(std.Out, f.json, columns...).ifEmpty(std.Err, "no subscriptions found"), cells)
 		})
 	cmd.Flags().StringVar(&client, "client", "", "only subscriptions of this `client`")

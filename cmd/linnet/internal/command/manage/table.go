@@ -136,3 +136,11 @@ func ago(t *time.Time) string {
 }
 
 func digits[N int | int64 | byte](n N) string { return strconv.FormatInt(int64(n), 10) }
+
+// plural formats a count with its noun.
+func plural[N int | int64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return digits(n) + " " + noun
+}

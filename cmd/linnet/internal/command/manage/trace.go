@@ -82,12 +82,6 @@ func showTrace(stream io.Reader, std cli.Streams, asJSON bool) error {
 				return nil
 			}
 			return fmt.Errorf("trace: %s", end.Reason)
-		case event == "partial":
-			var o omission
-			if err := json.Unmarshal([]byte(value), &o); err != nil {
-				return err
-			}
-			cli.Eprintf(std.Err, "linnet: the trace is incomplete: member %s: %s\n", printable(o.Member), printableText(o.Reason))
 		case asJSON:
 			if _, err := fmt.Fprintln(std.Out, value); err != nil {
 				return err
@@ -111,9 +105,6 @@ func showStep(out io.Writer, text string) error {
 	}
 	var b strings.Builder
 	b.WriteString(s.At.Local().Format("15:04:05.000000"))
-	if s.Member != "" {
-		b.WriteString("  [" + printable(s.Member) + "]")
-	}
 	fmt.Fprintf(&b, "  %s  %-12s", printable(s.ClientID), s.Step)
 	for _, word := range []string{s.Packet, s.Topic, strings.Join(s.Filters, " ")} {
 		if word != "" {
@@ -128,9 +119,6 @@ func showStep(out io.Writer, text string) error {
 	}
 	if s.Matched != nil {
 		fmt.Fprintf(&b, "  %d subscriptions match", *s.Matched)
-	}
-	if len(s.Others) > 0 {
-		b.WriteString(" locally, more on " + printable(strings.Join(s.Others, ", ")))
 	}
 	if s.Reason != "" {
 		b.WriteString("  " + printableText(s.Reason))

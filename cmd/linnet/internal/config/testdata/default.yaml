@@ -1351,45 +1351,6 @@ cluster:
   # together with cert_file and key_file.
   #ca_file: ""
 
-# Scale-out. Members share the load and appear to clients as a single broker. See docs/scale/members.md.
-members:
-  # Name of this member. If the member is a cluster, use the same name on all of its nodes. Default: this
-  # broker is not a member. Allowed: at most 32 lowercase letters, digits and hyphens.
-  #name: ""
-  # Host and port at which other members reach this node. Default: this member's address in others, if it has
-  # exactly one. Allowed: host:port.
-  #address: ""
-  # Address on which this node listens for other members. Default: the value of address, or its port on all
-  # interfaces if it contains a host name. Allowed: host:port.
-  #listen: ""
-  # The other members. The list can include this member, so that all members can use the same list. When a
-  # reload removes a member, the messages queued for it are dropped.
-  #others:
-    # All settings of one member:
-    #   # The members.name of that member. Allowed: at most 32 lowercase letters, digits and hyphens.
-    # - name: ""
-    #   # The members.address of each node of that member. Allowed: addresses such as b.example:7402.
-    #   addresses: []
-  # Certificate file of this node, created by "linnet certs --machine". It must be valid for the host in
-  # address. Without a certificate, only loopback addresses are allowed.
-  #cert_file: ""
-  # Private key file for the certificate.
-  #key_file: ""
-  # Certificate file of the CA that signed the certificates of all members. It is reloaded automatically,
-  # together with cert_file and key_file.
-  #ca_file: ""
-  # Refuse a client that requests a durable session if an unreachable member might hold that session. If
-  # false, the client gets a new session that is merged later, and a QoS 2 message might be delivered twice.
-  refuse_while_away: false
-  # Limits on the messages queued for each slow or unreachable member. Together, these queues use at most half
-  # of the free disk space, but each is allowed at least 16 MiB. Above the limits, messages are dropped and
-  # counted, starting with those for which the member had no subscriber.
-  queue:
-    # Maximum number of queued messages. Allowed: an integer from 1 to 2147483647.
-    maximum_messages: 10000000
-    # Maximum total size of the queued messages. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
-    maximum_bytes: 10GiB
-
 # Presence events, published to $SYS/broker/connection/clients/CLIENT_ID when a client connects or
 # disconnects. Clients can read them only if an ACL rule allows it.
 notices:

@@ -42,8 +42,6 @@ func (s *DatabaseSetup) open(cfg *config.Config) (*userdb.DB, error) {
 		return nil, errors.New("run-time changes are turned off (runtime_changes: false); set access.user_database in the configuration file, and reload it")
 	case cfg.Store.Engine == config.None:
 		return nil, errors.New("without a store, a restart would delete all users of the user database; set store.engine, or use a password file")
-	case cfg.Members.Name != "":
-		return nil, errors.New("members do not share the user database; use a password file or an external database")
 	}
 	return s.Access.openDatabase()
 }

@@ -92,9 +92,6 @@ func IsPublic(name string) bool {
 
 // warnings returns the likely reasons for which an order would fail.
 func warnings(cfg *config.Config, r *Request) (all []string) {
-	if len(cfg.Members.Others) > 0 && r.Challenge() != config.DNS01 {
-		all = append(all, "each member answers only its own challenges; use dns_command if a domain leads to several members")
-	}
 	if r.DirectoryURL != config.LetsEncrypt { // a private CA has its own rules
 		return all
 	}

@@ -35,10 +35,10 @@ func New(srv *mqtt.Server, decoder *payload.Decoder, log *slog.Logger) *Set {
 // such setting. Call it before the first bridge starts.
 func (set *Set) DeliverBacklog(upgraded time.Time) { set.upgraded = upgraded }
 
-// ReportNewStore lets the MQTT bridges of a store that began empty report inbound messages without a subscriber. It does
-// not apply to a member, whose subscribers may be on its peers. Call it before the first bridge starts.
+// ReportNewStore lets the MQTT bridges of a store that began empty report inbound messages without a subscriber.
+// Call it before the first bridge starts.
 func (set *Set) ReportNewStore(beganEmpty bool) {
-	set.newStore.beganEmpty = beganEmpty && set.server.Members() == nil
+	set.newStore.beganEmpty = beganEmpty
 }
 
 // Prepare creates the targets of bridges that are new, changed or not working. After apply the set matches

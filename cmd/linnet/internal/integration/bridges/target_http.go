@@ -33,7 +33,6 @@ func newHTTP(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	if o.Header, err = config.HeaderOf(h.Header); err != nil {
 		return nil, fmt.Errorf("header: %w", err)
 	}
-	o.Header = withMember(o.Header, h.Member)
 	if h.HasTLS() {
 		if !strings.HasPrefix(strings.ToLower(o.URL), "https:") {
 			return nil, errors.New("tls: has no effect unless the URL starts with https")

@@ -38,9 +38,6 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 		StateTopic: m.StateTopic, StateHere: m.State == "here", NoState: m.State == "off",
 		KeepAlive: m.KeepAlive, Timeout: m.Timeout, RestartBase: m.RetryMinimum, RestartCap: m.RetryMaximum, Once: m.Start == "once",
 	}
-	if m.Member != "" {
-		o.ClientID += "." + m.Member
-	}
 	if m.Start == "lazy" {
 		o.Idle = m.IdleTimeout
 	}

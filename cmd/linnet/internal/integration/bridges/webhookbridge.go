@@ -106,7 +106,7 @@ func (t *withAddresses) Send(m *bridge.Message, done func(error)) {
 			about := *m
 			about.Details = &bridge.Details{Remote: cl.RemoteAddr(), Listener: cl.Listener()}
 			if m.Details != nil {
-				about.Details.Filters, about.Details.Member = m.Details.Filters, m.Details.Member
+				about.Details.Filters = m.Details.Filters
 			}
 			m = &about
 		}

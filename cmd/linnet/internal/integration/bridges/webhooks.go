@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"net/http"
 	"slices"
 	"strconv"
 
@@ -137,21 +135,9 @@ func webhookOptions(cfg *config.Config, log *slog.Logger) ([]webhook.Options, er
 		if o.Client, err = w.TLS.Client(outbound.NoRedirects); err != nil {
 			errs = append(errs, cfg.KeyError(config.Element("webhooks", i), err))
 		}
-		o.Header = withMember(o.Header, cfg.Members.Name)
 		all = append(all, o)
 	}
 	return all, errors.Join(errs...)
-}
-
-// withMember adds the name of this member, if it is one, to a header that may be nil. All members post to the
-// same address, and "started" is about the clients of one.
-func withMember(h http.Header, member string) http.Header {
-	if member == "" {
-		return h
-	}
-	all := http.Header{"X-Linnet-Member": {member}}
-	maps.Copy(all, h)
-	return all
 }
 
 var (

@@ -232,7 +232,7 @@ func Queues(s *mqtt.Server) Source {
 // sharedQueueAdvice suggests a consumer group if the client has a shared subscription.
 func sharedQueueAdvice(s *mqtt.Server, clientID string) string {
 	page, _ := s.Subscriptions(mqtt.SubscriptionQuery{ClientID: clientID, Search: "$share/"}) // only a cursor or a topic can be invalid
-	if s.Members() != nil || !slices.ContainsFunc(page.Subscriptions, func(sub mqtt.SubscriptionInfo) bool { return sub.ShareName != "" }) {
+	if !slices.ContainsFunc(page.Subscriptions, func(sub mqtt.SubscriptionInfo) bool { return sub.ShareName != "" }) {
 		return ""
 	}
 	return ". The client has a shared subscription: declare it with linnet consumers add, and the group gets its own, larger queue"

@@ -69,7 +69,7 @@ func History(stats func() mqtt.MessageHistoryStats) Source {
 				Help: "use narrower filters, or raise limits.maximum_history_topics and limits.memory_budget",
 			})
 		}
-		if now.ClockLead > 2*time.Minute { // members follow each other's clocks for up to a minute
+		if now.ClockLead > 2*time.Minute {
 			all = append(all, rest.Alarm{
 				Name: "history_clock", Text: fmt.Sprintf("timestamps of new messages in the message history are %v ahead of the system clock", now.ClockLead.Round(time.Minute)),
 				Help: "check the system time; if it is correct, the alarm clears when the clock catches up",

@@ -301,3 +301,25 @@ func TestRestoreKeepsACertificateWithItsKey(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreOfMember(t *testing.T) {
+	t.Parallel()
+	const section = "\nmembers:\n  name: a\n  address: 127.0.0.1:7411\n"
+	root := t.TempDir()
+	writeFiles(t, root, map[string]string{"etc/linnet.yaml": "data_dir: ROOT/data\n" + noStore, "data/bans.json": `{"bans":[]}`})
+	c, err := collect(loadConfig(t, root+"/etc/linnet.yaml"))
+	must(t, err)
+	for _, entry := range []string{settingsEntry, c.ConfigFile} {
+		c.files[entry] = append(c.files[entry], section...)
+	}
+	var archive bytes.Buffer
+	must(t, writeArchive(t.Context(), &archive, &c.Manifest, c.files, ""))
+
+	data, etc := t.TempDir(), t.TempDir()
+	report, err := Restore(&archive, RestoreOptions{DataDir: data, ConfigDir: etc})
+	must(t, err)
+	loadConfig(t, etc+"/linnet.yaml")
+	if !strings.Contains(report, "restored as a single broker") || !strings.Contains(readFile(etc, "linnet.yaml.original"), section) {
+		t.Errorf("report:\n%s", report)
+	}
+}

@@ -57,7 +57,7 @@ func collect(cfg *config.Config) (*collection, error) {
 	if c.Engine == config.Redis {
 		c.Omitted = slices.Insert(c.Omitted, 0, `THE STORE, with all sessions, messages and database users: it is in Redis, so back it up with "redis-cli BGSAVE"`)
 	}
-	if cfg.Cluster.Address != "" || cfg.Members.Name != "" {
+	if cfg.Cluster.Address != "" {
 		c.Omitted = append(c.Omitted, "the configuration files and certificates of the other nodes")
 	}
 	c.addConfigFile(file)

@@ -116,9 +116,13 @@ func (a *archiveRestoration) configEntry() string {
 
 // stageConfig adds a configuration file with the new paths to the files, and updates those that depend on it.
 func (a *archiveRestoration) stageConfig() error {
-	cfg, err := config.Parse(settingsEntry, a.files[settingsEntry])
+	cfg, err := config.ParseRecorded(settingsEntry, a.files[settingsEntry])
 	if err != nil {
 		return fmt.Errorf("this release cannot read the configuration; use release %s: %w", a.Release, err)
+	}
+	if bytes.Contains(a.files[settingsEntry], []byte("\nmembers:\n")) { // the text is generated
+		a.reportf("Warning: the archive is of a member, and was restored as a single broker, without the sessions of the other members. " +
+			"To keep those, restore all members with 0.8 first; see docs/migrate/upgrade.md.")
 	}
 	if err := a.openConfigDir(); err != nil {
 		return err
