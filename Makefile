@@ -10,7 +10,7 @@ PARTS    ?= all
 
 .DEFAULT_GOAL := test
 
-.PHONY: test test-all test-audit check lint lint-go lint-dashboard vulnerabilities fuzz cover crash upgrade restart failover regression acceptance paho paho-members sparkplug conformance config-docs site cross tidy generated deb dist pictures bench clean
+.PHONY: test test-all test-audit check lint lint-go lint-dashboard vulnerabilities fuzz cover crash upgrade restart failover regression acceptance paho paho-cluster sparkplug conformance config-docs site cross tidy generated deb dist pictures bench clean
 
 # test/suite/parts.go lists the parts. With RESULTS=directory, they store the result of each test there.
 SUITE = $(GO) run ./test/suite $(if $(RESULTS),-results "$(RESULTS)")
@@ -75,9 +75,9 @@ acceptance: ## long runs, real servers and every installation method; or some pa
 paho: ## run the Eclipse Paho interoperability suite: make paho DIR=checkout
 	scripts/paho.sh "$(DIR)" $(PAHOPORT)
 
-paho-members: ## run it against three members behind HAProxy: make paho-members DIR=checkout
+paho-cluster: ## run it against a cluster, through an edge node: make paho-cluster DIR=checkout
 	$(GO) build -o bin/linnet ./cmd/linnet
-	AWAIT_ACKS=1 BROKER='scripts/paho-members.sh {PORT} {WORK}/data' scripts/paho.sh "$(DIR)" $(PAHOPORT)
+	AWAIT_ACKS=1 BROKER='scripts/paho-cluster.sh {PORT} {WORK}/data' scripts/paho.sh "$(DIR)" $(PAHOPORT)
 
 sparkplug: ## run the tester of the Eclipse Sparkplug TCK: make sparkplug DIR=checkout
 	GO=$(GO) scripts/sparkplug.sh "$(DIR)"

@@ -10,7 +10,7 @@ export CGO_ENABLED=0 # like a release: with cgo, the store has another allocator
 . scripts/acceptance-results.sh
 
 # The searches come first, because a fix for what they find outdates all earlier results.
-all=(histories seeds tenants configuration cluster members users upgrade matrix bridges liveness regression soak fuzz rabbitmq repairs
+all=(histories seeds tenants configuration cluster users upgrade matrix bridges liveness regression soak fuzz rabbitmq repairs
 	dashboard openapi keycloak samba kafka rocketmq http doors paho smallbox vm apps wine helm install)
 searches='histories seeds tenants configuration cluster fuzz'
 fuzz_time=60s
@@ -25,7 +25,7 @@ sized_tests() {
 }
 
 with_own_store='OrderHistories|BatchedHistories|HistoriesWithBatching' # LINNET_TEST_STORE does not affect them
-histories="AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|GroupHistories|HistoriesOf.*Group|BridgeHistories|KeptConnectionHistories|LimitsExtend|StoppedSubscriberHistories|TestCommandHistories"
+histories="DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|GroupHistories|HistoriesOf.*Group|BridgeHistories|KeptConnectionHistories|LimitsExtend|StoppedSubscriberHistories|TestCommandHistories"
 configuration='CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)'
 
 run() {
@@ -43,7 +43,6 @@ run() {
 		;;
 	tenants) long SeeTheirOwn "${core[@]}" ./cmd/linnet/internal/serve ;;
 	matrix) long . ./test/matrix -edge ;;
-	members) long 'TestMembers|TestRollingRestart' ./test/crash ;;
 	cluster) long 'TestCluster|TestRestartsAreInvisible|TestFailoverWithHistory|TestBatching|TestConsumerGroup|TestCommandsThrough' ./test/crash &&
 		long TestHistoriesOfLostReplies ./cmd/linnet/internal/replication/cluster &&
 		long TestMemoryOfAnIdleKept -tags acceptance ./internal/edge ;;
@@ -56,7 +55,7 @@ run() {
 	rabbitmq) long TestRefusedOverKills ./hooks/bridge/rabbitmq ;;
 	dashboard) "$GO" test -C dashboard/browser -mod=mod -tags acceptance -count 1 -timeout 40m -run 'TestCrowd|TestSlowLine' -v "${flags[@]}" . ;;
 	samba) scripts/install-test-needs.sh samba && long TestSamba -tags acceptance -exec 'unshare --net' ./cmd/linnet/internal/identity/ldapauth ;;
-	paho) make paho-members DIR="${PAHO:?must be a checkout of paho.mqtt.testing}" ;;
+	paho) make paho-cluster DIR="${PAHO:?must be a checkout of paho.mqtt.testing}" ;;
 	openapi | doors) "scripts/acceptance-$1.sh" ;;
 	*) "scripts/acceptance-$1.sh" "${flags[@]}" ;;
 	esac

@@ -7,7 +7,7 @@
 # which refuses a filter and shortens the Keep Alive as the suite expects it.
 #
 # The suite publishes without waiting for another client's SUBACK or UNSUBACK.
-# One broker keeps that order; a proxy and several members cannot. With
+# One broker keeps that order; a node that proxies its clients cannot. With
 # AWAIT_ACKS=1 its clients wait for these, 5 s at most.
 set -euo pipefail
 commit=9d7bb80bb8b9d9cfc0b52f8cb4c1916401281103

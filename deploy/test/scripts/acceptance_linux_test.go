@@ -27,7 +27,7 @@ func TestAcceptanceResumes(t *testing.T) {
 		fails                       bool
 	}{
 		{"", "status", skipped, `tenants +not run`, false},
-		{"FAULT=false", "members users", ran + " " + ran, `users +FAILED`, true},
+		{"FAULT=false", "cluster users", ran + " " + ran, `users +FAILED`, true},
 		{"FAULT='kill -KILL -$GROUP'", "tenants users", ran, ``, true},
 		{"", "status", skipped, `tenants +unfinished`, false},
 		{"", "tenants -- -run Nothing", ran, `tenants +passed +custom .* -run Nothing`, false},
