@@ -167,8 +167,6 @@ tests:
       - {series: 'linnet_bridge_connected{instance="a", bridge="b"}', values: "0x30"}
       - {series: 'linnet_bridge_oldest_seconds{instance="a", bridge="b"}', values: "0+60x30"}
       - {series: 'linnet_bridge_dropped_total{instance="a", bridge="b", reason="queue_full"}', values: "0+100x30"}
-      - {series: 'linnet_member_up{instance="a", member="b"}', values: "0x30"}
-      - {series: 'linnet_member_dropped_messages_total{instance="a", member="b"}', values: "0+500x30"}
     promql_expr_test:
       - expr: count by (alertname) (count_over_time(ALERTS[30m]))
         eval_time: 30m
