@@ -1,9 +1,9 @@
 // The management API. All paths are relative, so that the dashboard works under any
 // proxy path.
 
-import { APIError, member, request } from './request.js';
+import { APIError, request } from './request.js';
 
-export { APIError, connection, errorFrom, member, request, showMember } from './request.js';
+export { APIError, connection, errorFrom, request } from './request.js';
 
 /**
  * @param {string} path
@@ -19,23 +19,21 @@ function address(path, query = {}) {
 }
 
 /**
- * Sends a GET request to the displayed member.
+ * Sends a GET request.
  * @template {string} P
  * @param {API.Path<'GET', P>} path relative to api/v1
  * @param {API.Query<'GET', P>} [query]
  * @param {AbortSignal} [signal]
  * @returns {Promise<API.Result<'GET', P>>}
  */
-export const get = (path, query, signal) => request('GET', address(`api/v1/${path}`, query), {
-  ...signal && { signal }, headers: member.shown === member.own ? {} : { 'Linnet-Member': member.shown },
-});
+export const get = (path, query, signal) => request('GET', address(`api/v1/${path}`, query), signal ? { signal } : {});
 
 /**
- * Lists the subscriptions of all members, oldest first. Only the first page is guaranteed to have a total.
+ * Lists subscriptions, oldest first. Only the first page is guaranteed to have a total.
  * @param {API.Query<'GET', 'subscriptions'>} query
  * @param {AbortSignal} [signal]
  */
-export const getSubscriptions = (query, signal = undefined) => get('subscriptions', { ...query, sort: 'at', all_members: true }, signal);
+export const getSubscriptions = (query, signal = undefined) => get('subscriptions', { ...query, sort: 'at' }, signal);
 
 /**
  * Sends a modifying request.
@@ -58,8 +56,8 @@ export const clientPath = (clientID) => /** @type {const} */ (`clients/${encodeU
  * @returns {Promise<API.Client>}
  */
 export async function getClient(id, signal) {
-  if (id !== '.' && id !== '..') return get(clientPath(id), member.own ? {} : { recent: true }, signal); // members list only sessions, and an older one rejects the parameter
-  const { clients } = await get('clients', { search: id, limit: 1000, sort: 'client_id', all_members: member.own !== '' }, signal);
+  if (id !== '.' && id !== '..') return get(clientPath(id), { recent: true }, signal);
+  const { clients } = await get('clients', { search: id, limit: 1000, sort: 'client_id' }, signal);
   const found = clients.find((c) => c.client_id === id);
   if (!found) throw new APIError(404, 'no such client');
   return found;

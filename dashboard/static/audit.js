@@ -25,7 +25,7 @@ const phrases = {
   setUser: 'set the password of {}', setPassword: 'set the password of {}', putDatabaseSettings: 'change the defaults for users', importDatabase: 'import users', exportDatabase: 'export the users',
   convertToDatabase: 'convert the password file to the user database', issueCertificate: 'issue a certificate to {username}', revokeCertificates: 'revoke certificates of {username}',
   readmitCertificate: 'restore a revoked certificate', forgetLostCAs: 'accept the loss of earlier CAs',
-  revokeEdgeCertificate: 'revoke the edge certificate {}', restoreEdgeCertificate: 'restore the edge certificate {}', transferCluster: 'move the cluster’s leadership', leaveMembers: 'start draining this member',
+  revokeEdgeCertificate: 'revoke the edge certificate {}', restoreEdgeCertificate: 'restore the edge certificate {}', transferCluster: 'move the cluster’s leadership',
   changeSettings: 'change settings', resetStoredChanges: 'discard stored changes', resetToFiles: 'reset the configuration to its files', acceptOverridden: 'accept the values of the files',
   setLogLevel: 'set the log level to {level}', reload: 'reload the configuration', restart: 'restart the broker', upgrade: 'upgrade the broker',
   backup: 'create a backup', createArchive: 'create an archive', exportArchive: 'download a new archive',

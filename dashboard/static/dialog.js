@@ -1,6 +1,6 @@
 // Confirmation dialogs and brief notifications.
 
-import { APIError, connection, member } from './api.js';
+import { APIError, connection } from './api.js';
 import { h } from './dom.js';
 import { capitalize, formError } from './format.js';
 
@@ -48,10 +48,8 @@ export function notice(text, kind) {
  */
 export async function attempt(f) {
   try {
-    const before = member.localChanges;
     const text = await f();
     if (text) notice(text);
-    if (member.localChanges > before) notice(`This change applies to member ${member.own} only, not to the other members.`);
     return true;
   } catch (err) {
     notice(err instanceof Error ? err.message : String(err), 'bad');

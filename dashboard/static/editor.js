@@ -1,6 +1,6 @@
 // The editor for one rule, bridge or history.
 
-import { APIError, get, member, send } from './api.js';
+import { APIError, get, send } from './api.js';
 import { ask, notice } from './dialog.js';
 import { h, put, say } from './dom.js';
 import { visible } from './format.js';
@@ -127,7 +127,6 @@ export function entryEditor({ list, file, written, example, signal, changed, lay
       const state = saved?.enabled === undefined ? '' : ` and ${saved.enabled ? 'enabled' : 'disabled'}`;
       leave(saved ? `${list.noun} ${saved.name} is saved${state}.` : `${list.noun} deleted.`);
       if (saved?.discarded_secrets) notice(`The target has changed, so these secrets were discarded: ${saved.discarded_secrets.join(', ')}. Edit the ${noun} to enter them again.`, 'bad');
-      if (member.own) notice(`This change applies to member ${member.own} only, not to the other members.`);
     } catch (err) {
       put(wrong, entryError(err, input.element));
       markInvalid(input.element, err);

@@ -116,9 +116,3 @@ const reasons = {
  */
 export const drops = (dropped) => Object.entries(dropped).filter(([, n]) => n > 0)
   .map(([reason, n]) => ['Dropped', h('span', { class: 'bad' }, `${count(n)}: ${reasons[reason] ?? reason}`)]);
-
-/**
- * Lists the members that are missing from a response.
- * @param {API.Omission[]} [partial]
- */
-export const lacking = (partial = []) => partial.map((o) => h('p', { class: 'bad' }, `Results from member ${o.member} are missing: ${visible(o.reason)}.`));

@@ -1,6 +1,6 @@
 // The frame around the pages: login, navigation and connection status.
 
-import { connection, get, member, request, showMember } from './api.js';
+import { connection, get, request } from './api.js';
 import { h, put, say } from './dom.js';
 import { attempt } from './dialog.js';
 import { here, to } from './route.js';
@@ -116,8 +116,6 @@ const groups = [...new Set(Object.values(pages).map((page) => page.group))].map(
 const person = h('span', { class: 'person' });
 const help = h('a', { class: 'help', target: 'linnet-manual' }, 'Help'); // a separate tab, so that a running trace continues
 const trouble = h('div', { class: 'trouble', role: 'alert', hidden: true });
-const memberChoice = h('select', { 'aria-label': 'Member', hidden: true, onchange: () => showMember(memberChoice.value) });
-const memberNote = h('p', { class: 'quiet', role: 'status', hidden: true });
 const main = h('main', { id: 'main', tabindex: '-1' });
 const tabs = h('nav', { class: 'tabs', 'aria-label': 'Related pages', hidden: true });
 /** @type {HTMLElement} opens the navigation on a phone */
@@ -149,10 +147,10 @@ function frame() {
     h('a', { class: 'skip', href: '#main', onclick: skip }, 'Skip to content'),
     h('header', {},
       h('a', { class: 'brand', href: to(['overview']) }, 'Linnet', who.tenant && h('small', { class: 'detail-line' }, who.tenant)),
-      memberChoice, menu,
+      menu,
       h('nav', { 'aria-label': 'Pages', onclick: () => showMenu(false) }, groups),
       h('div', { class: 'account' }, help, themeButton, person, !who.proxy && h('button', { type: 'button', class: 'plain', onclick: logOut }, 'Log out'))),
-    h('div', { class: 'content' }, trouble, memberNote, tabs, main));
+    h('div', { class: 'content' }, trouble, tabs, main));
 }
 
 /** @param {Event} event */
@@ -178,19 +176,8 @@ function choosePages() {
   }
 }
 
-/** Shows the member selector in a scale-out deployment. */
-async function offerMembers() {
-  const found = await get('members').catch(() => undefined); // without permission, the selector stays hidden
-  if (!found?.member) return;
-  if (!member.own) member.own = member.shown = found.member;
-  put(memberChoice, found.members.map((m) => h('option', { value: m.name }, `Member ${m.name}`)));
-  memberChoice.value = member.shown;
-  memberChoice.hidden = false;
-}
-
-/** @param {string} subject the unreachable broker or member */
-function complain(subject) {
-  say(trouble, `${subject} is unreachable. Retrying automatically…`);
+function complain() {
+  say(trouble, 'The broker is unreachable. Retrying automatically…');
   trouble.hidden = false;
 }
 
@@ -216,11 +203,7 @@ function open() {
   help.href = `docs/${page.help ?? 'dashboard.html'}`;
   put(main);
   main.dataset['page'] = name;
-  const own = member.shown === member.own;
-  memberChoice.value = member.shown;
-  memberNote.hidden = own;
-  say(memberNote, own ? '' : `You are viewing member ${member.shown}. To make changes or use other admin features, open that member’s own dashboard.`);
-  const may = (/** @type {string} */ scope) => who.scopes.includes(scope) && (own || scope !== 'admin');
+  const may = (/** @type {string} */ scope) => who.scopes.includes(scope);
   const related = Object.entries(pages).filter(([other, p]) => p.tab && (p.below ?? other) === (page.below ?? name) && (p.needs?.some(may) ?? true));
   tabs.hidden = related.length === 0;
   put(tabs, related.map(([other, p]) => h('a', { href: to([other]), 'aria-current': other === name && 'true' }, p.tab)));
@@ -240,14 +223,11 @@ export function enter(login) {
   frame();
   person.textContent = who.name;
   choosePages();
-  if (!who.tenant) offerMembers();
   open();
 }
 
 addEventListener('hashchange', () => current.signal.aborted || open());
-connection.addEventListener('member', () => current.signal.aborted || open());
-connection.addEventListener('down', () => complain('The broker'));
-connection.addEventListener('member-down', () => complain(`Member ${member.shown}`));
+connection.addEventListener('down', complain);
 connection.addEventListener('up', () => { trouble.hidden = true; });
 connection.addEventListener('logged-out', async () => {
   if (current.signal.aborted) return;

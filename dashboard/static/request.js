@@ -17,26 +17,13 @@ export class APIError extends Error {
 }
 
 /**
- * Connection events: "up", "down", "member-down", "logged-out", or "member" when another member is selected. A "warning"
- * has a message about a successful change as its detail.
+ * Connection events: "up", "down" or "logged-out". A "warning" has a message about a successful change as its detail.
  * @type {EventTarget}
  */
 export const connection = new EventTarget();
 
-/** @param {'up' | 'down' | 'member-down' | 'logged-out' | 'member'} state */
+/** @param {'up' | 'down' | 'logged-out'} state */
 const tell = (state) => connection.dispatchEvent(new Event(state));
-
-/**
- * In a scale-out deployment: the member that serves this page, the member that is displayed, and the number of
- * changes so far that applied only to the serving member.
- */
-export const member = { own: '', shown: '', localChanges: 0 };
-
-/** @param {string} name */
-export function showMember(name) {
-  member.shown = name;
-  tell('member');
-}
 
 let ahead = 0; // offset of the broker's clock from the browser's, in milliseconds
 
@@ -82,8 +69,7 @@ export async function request(method, url, { body, signal, headers = {}, tagged 
     tell('down');
     throw new APIError(0, 'The broker is unreachable.');
   }
-  tell(response.status === 502 && 'Linnet-Member' in headers ? 'member-down' : 'up');
-  if (response.ok && response.headers.has('Linnet-Member-Only')) member.localChanges++;
+  tell('up');
   for (const text of response.headers.get('Linnet-Warning')?.split(',') ?? []) connection.dispatchEvent(new CustomEvent('warning', { detail: decodeURIComponent(text) }));
   if (response.ok) return tagged ? { value: answer, etag: response.headers.get('ETag'), headers: response.headers } : answer;
   if (response.status === 401 && url !== 'login') tell('logged-out');

@@ -1,12 +1,12 @@
 // The detail view of a topic or filter: its live messages and its
 // subscribers.
 
-import { every, get, getSubscriptions, listenWhileVisible, member, send } from './api.js';
+import { every, get, getSubscriptions, listenWhileVisible, send } from './api.js';
 import { Chart, offerFields } from './chart.js';
 import { ask, attempt } from './dialog.js';
 import { diffView } from './diff.js';
-import { h, put, say } from './dom.js';
-import { clientLink, lacking } from './facts.js';
+import { h, put } from './dom.js';
+import { clientLink } from './facts.js';
 import { count, counted, date, reading, visible } from './format.js';
 import { keptOf } from './kept.js';
 import { messageItems, previousOf } from './messages.js';
@@ -25,15 +25,6 @@ const drawPause = 200; // in milliseconds
 const longestInURL = 8000; // the length that every server and proxy should support: RFC 9110, 4.1
 
 /**
- * Describes which members the messages are from. The stream comes from the member that serves the page.
- * @param {string} filter
- */
-function scopeOf(filter) {
-  return /^\$SYS(\/|$)/.test(filter) ? `Showing messages from member ${member.own}. Each member shows its $SYS topics in its own dashboard.`
-    : 'Showing messages from all members.';
-}
-
-/**
  * @param {string} filter
  * @param {AbortSignal} signal
  * @param {import('./main.js').View['may']} may
@@ -48,7 +39,6 @@ export function watchTopic(filter, signal, may) {
   chart.toggle.before(fields);
   const list = h('ol', { class: 'history', 'aria-label': 'Messages' });
   const state = h('p', { class: 'quiet', role: 'status' }, 'Waiting for messages…');
-  const whose = h('p', { class: 'quiet', hidden: true });
   const properties = h('p', { class: 'quiet' });
   const readers = h('div', {}, '…');
   /** @type {Message[]} */
@@ -138,15 +128,13 @@ export function watchTopic(filter, signal, may) {
   }, signal);
 
   every(5000, signal, async () => {
-    const { total = 0, ...found } = await getSubscriptions({ [many ? 'filter' : 'topic']: filter, limit: 20 }, signal);
-    whose.hidden = !member.own; // it may not be known yet when the page opens
-    say(whose, member.own && scopeOf(filter));
-    const others = found.subscriptions.filter((s) => !s.inline);
+    const { total = 0, subscriptions } = await getSubscriptions({ [many ? 'filter' : 'topic']: filter, limit: 20 }, signal);
+    const others = subscriptions.filter((s) => !s.inline);
     put(readers, others.length === 0 ? h('p', { class: 'quiet' }, many ? 'No subscriptions use this exact filter.' : 'No clients subscribe to this topic.')
       : h('ul', { class: 'plain-list' }, others.map((s) => h('li', {},
-        clientLink(s.client_id, s.connected), s.member !== undefined && ` on member ${s.member}`, ' via ', h('span', { class: 'id' }, visible(s.filter)), s.denied && h('b', { class: 'bad' }, ' denied by the ACL'),
+        clientLink(s.client_id, s.connected), ' via ', h('span', { class: 'id' }, visible(s.filter)), s.denied && h('b', { class: 'bad' }, ' denied by the ACL'),
         !many && !tenancy.own && [' · ', h('a', { href: to(['why'], { client: s.client_id, topic: filter }) }, 'Diagnose')]))),
-    lacking(found.partial), total > 20 && h('p', { class: 'quiet' }, 'Showing the first 20. ', h('a', { href: to(['subscriptions'], { [many ? 'search' : 'topic']: filter }) }, `See all ${count(total)}`)));
+    total > 20 && h('p', { class: 'quiet' }, 'Showing the first 20. ', h('a', { href: to(['subscriptions'], { [many ? 'search' : 'topic']: filter }) }, `See all ${count(total)}`)));
   });
 
   if (!many && may('admin') && filter.length <= longestInURL) {
@@ -166,7 +154,7 @@ export function watchTopic(filter, signal, may) {
   };
   return h('div', { class: 'column' },
     h('section', { class: 'card' },
-      h('h2', { class: 'id' }, visible(filter)), whose, state, payload.element, properties, changes.element,
+      h('h2', { class: 'id' }, visible(filter)), state, payload.element, properties, changes.element,
       h('div', { class: 'actions' }, resume,
         !many && may('publish') && h('a', { class: 'button', href: to(['try'], { topic: filter }) }, 'Publish to this topic'),
         may('admin') && !tenancy.own && h('a', { class: 'button', href: to(['rule'], { filter }) }, 'Create rule'),

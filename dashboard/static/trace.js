@@ -10,8 +10,6 @@ import { oneLine } from './payload.js';
  * @typedef {object} Step
  * @property {string} step
  * @property {string} at
- * @property {string} [member]
- * @property {string[]} [other_members]
  * @property {string} client_id
  * @property {string} [packet]
  * @property {string} [topic]
@@ -47,7 +45,6 @@ const bad = new Set(['denied', 'expired', 'dropped']);
 export function tracer(about, signal, admin) {
   const list = h('ol', { class: 'trace', 'aria-label': 'Trace', tabindex: '0' });
   const state = h('p', { class: 'quiet', role: 'status' }, 'Shows every packet and decision in real time, for up to five minutes.');
-  const lacks = h('div', { role: 'status' });
   const payload = h('input', { type: 'checkbox' });
   const button = h('button', { type: 'button', onclick: () => (running ? stop('Stopped.') : start()) }, 'Start trace');
   /** @type {AbortController | undefined} */
@@ -73,7 +70,6 @@ export function tracer(about, signal, admin) {
     button.textContent = 'Stop trace';
     state.textContent = 'Starting…';
     put(list);
-    put(lacks);
     [waiting, total, lines, characters, save.hidden] = [[], 0, [], 0, true];
     listen('trace', { ...about, seconds, payload: payload.checked }, {
       ready: () => { state.textContent = 'Waiting for the first packet…'; },
@@ -87,7 +83,6 @@ export function tracer(about, signal, admin) {
         characters += text.length;
         if (characters > largestFile) stop(`Stopped: the trace reached ${bytes(largestFile)}. Use “linnet trace” for longer traces.`);
       },
-      partial: ({ member, reason }) => lacks.append(h('p', { class: 'warn' }, `The trace is incomplete for member ${member}: ${visible(reason)}.`)),
       cut: ({ reason }) => stop(`Stopped: ${reason}.`),
     }, AbortSignal.any([running.signal, signal]));
   }
@@ -101,7 +96,7 @@ export function tracer(about, signal, admin) {
   }
 
   return h('section', { class: 'card' },
-    h('div', { class: 'bar' }, h('h2', {}, 'Live trace'), admin && h('label', { class: 'check' }, payload, 'Payloads'), save, button), state, lacks, list);
+    h('div', { class: 'bar' }, h('h2', {}, 'Live trace'), admin && h('label', { class: 'check' }, payload, 'Payloads'), save, button), state, list);
 }
 
 /**
@@ -122,9 +117,9 @@ function download(about, lines) {
  */
 function line(s, named) {
   const details = [
-    s.member && `on ${s.member}`, named && visible(s.client_id), s.qos !== undefined && `QoS ${s.qos}`, s.retain && 'retained', s.dup && 'duplicate', s.packet_id && `#${s.packet_id}`,
+    named && visible(s.client_id), s.qos !== undefined && `QoS ${s.qos}`, s.retain && 'retained', s.dup && 'duplicate', s.packet_id && `#${s.packet_id}`,
     s.bytes !== undefined && s.packet === 'PUBLISH' && bytes(s.bytes), s.matched !== undefined && `${s.matched} matched`,
-    s.other_members && `continues on ${s.other_members.join(', ')}`, s.reason && visible(s.reason),
+    s.reason && visible(s.reason),
   ];
   return h('li', { class: bad.has(s.step) ? 'bad' : '' },
     h('time', { datetime: s.at }, timeOfDay(s.at)), h('b', {}, words[s.step] ?? s.step), h('span', {}, s.packet ?? ''),

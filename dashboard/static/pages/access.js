@@ -33,7 +33,6 @@ export function access({ root, query, signal }) {
       const found = await get('access/explain', asked, signal);
       const text = { allow: 'Allowed', deny: 'Denied', pass: 'Depends on the password' }[/** @type {string} */ (found.decision)] ?? found.decision;
       put(answer, h('div', { class: 'state' }, h('p', { class: found.decision === 'deny' ? 'bad' : 'good' }, `${text}${found.rule ? `: ${visible(found.rule)}` : ''}.`)),
-        found.unlike_members && h('p', { class: 'warn' }, `Clients on member ${found.unlike_members.join(', ')} may get a different result, because the access settings there differ or cannot be compared.`),
         h('ol', { class: 'findings' }, found.steps.map((/** @type {API.AccessStep} */ s) => h('li', {}, h('b', { class: 'id' }, visible(s.rule)), h('span', {}, s.text && h('code', {}, visible(s.text)), ' ', visible(s.why)), h('span', {}, s.decision === 'pass' ? 'skipped' : s.decision)))));
     } catch (err) {
       if (!signal.aborted) put(answer, h('p', { class: 'bad' }, err instanceof Error ? err.message : String(err)));

@@ -1,7 +1,7 @@
 // The page of one client: its connection, queue, subscriptions, live trace and
 // previous connections.
 
-import { APIError, clientPath, every, get, getClient, member, send, showMember } from '../api.js';
+import { APIError, clientPath, every, get, getClient, send } from '../api.js';
 import { askBan } from '../ban.js';
 import { ask, attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
@@ -37,7 +37,7 @@ export function client({ root, rest, signal, may }) {
       h('section', { class: 'card' }, h('h2', {}, 'Connection'), about.element),
       h('section', { class: 'card' }, h('h2', {}, 'Messages'), queue.element)),
     h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Subscriptions'), subscriptions.form), subscriptions.table.element),
-    !id.startsWith(internalPrefix) && queueCard(id, signal, may('admin') && !member.own),
+    !id.startsWith(internalPrefix) && queueCard(id, signal, may('admin')),
     tracer({ client_id: id }, signal, may('admin')));
   put(root,
     h('p', {}, h('a', { href: to(['clients']) }, 'Clients')),
@@ -54,10 +54,6 @@ export function client({ root, rest, signal, may }) {
       put(cause);
       put(state, err.status === 503 ? `Cannot locate this client: ${visible(err.message)}. ` : 'No session has this client ID. Either the client never connected successfully, or its session has ended. ',
         h('a', { href: to(['clients'], { search: id }) }, 'Search for similar client IDs'));
-      return;
-    }
-    if (found.member && member.own && found.member !== member.shown) {
-      showMember(found.member);
       return;
     }
     pages.hidden = Boolean(found.session_ended);

@@ -8,7 +8,6 @@ import { internalPrefix, internalSessions, isInternal } from '../internal.js';
 import { remember, to } from '../route.js';
 import { several } from '../several.js';
 import { pager, Table } from '../table.js';
-import { clientsOfOthers } from './members.js';
 import { tenancy, withTenants } from '../tenants/tenancy.js';
 
 /** @typedef {API.Client & {rate?: number}} Client */
@@ -70,16 +69,14 @@ export function clients({ root, query, signal, may }) {
   const total = h('span', { class: 'quiet', role: 'status' });
   const elsewhere = h('p', { hidden: true });
   const troubled = h('p', { class: 'warn problems', hidden: true });
-  const others = clientsOfOthers(selection, signal);
   const internal = h('a', { href: to(['clients'], { search: internalPrefix }), hidden: true });
   put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Clients'), may('admin') && !tenancy.own && h('a', { class: 'button main', href: to(['connect']) }, 'Connect a device')),
-    h('div', { class: 'bar selectors' }, Object.values(fields), total, internal), troubled, elsewhere, table.element, pages.element, chosen.element, others.element);
+    h('div', { class: 'bar selectors' }, Object.values(fields), total, internal), troubled, elsewhere, table.element, pages.element, chosen.element);
 
   function changed() {
     pages.reset();
     remember({ ...selection(), sort });
     refresh();
-    others.refresh();
   }
 
   const refresh = every(3000, signal, async () => {

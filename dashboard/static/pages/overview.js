@@ -13,7 +13,6 @@ import { perMinute, smoothed } from '../smooth.js';
 import { Table } from '../table.js';
 import { shownPerName, verdict } from '../verdict.js';
 import { connectCard } from './connect.js';
-import { members } from './members.js';
 
 /** @typedef {{title: string, seconds: number, resolution: string}} Range */
 
@@ -70,7 +69,7 @@ export function overview(view) {
   const busy = busiestClients();
   const troubled = clientsWithProblems(signal);
   put(root,
-    h('h1', {}, 'Overview'), members(view), state, troubled, guide, figures.element,
+    h('h1', {}, 'Overview'), state, troubled, guide, figures.element,
     h('div', { class: 'halves thirds' },
       h('section', { class: 'card' }, h('h2', {}, 'Busiest clients'), busy.element),
       h('section', { class: 'card' }, h('h2', {}, 'Busiest topics'), topics.element), integrations(view, rows)),

@@ -7,7 +7,6 @@ import { facts, gauge } from '../facts.js';
 import { bytes, count, counted, date, duration, now, visible } from '../format.js';
 import { to } from '../route.js';
 import { Table } from '../table.js';
-import { members } from './members.js';
 
 /** @type {Record<string, string>} labels for the API's node states */
 const nodeStates = { leads: 'leader', follows: 'follower', silent: 'unreachable' };
@@ -16,7 +15,7 @@ const nodeStates = { leads: 'leader', follows: 'follower', silent: 'unreachable'
 export function server(view) {
   const { root, may } = view;
   put(root, h('h1', {}, 'Server'),
-    h('div', { class: 'halves' }, node(view), store(view)), members(view), machines(view), listeners(view),
+    h('div', { class: 'halves' }, node(view), store(view)), machines(view), listeners(view),
     may('admin') && configuration(view));
 }
 

@@ -1,9 +1,9 @@
 // The Subscriptions page.
 
-import { APIError, clientPath, every, getSubscriptions, member, send } from '../api.js';
+import { APIError, clientPath, every, getSubscriptions, send } from '../api.js';
 import { ask, attempt } from '../dialog.js';
 import { h, put, say } from '../dom.js';
-import { clientLink, isOwn, lacking } from '../facts.js';
+import { clientLink, isOwn } from '../facts.js';
 import { ago, counted, visible } from '../format.js';
 import { remember, to } from '../route.js';
 import { pager, Table } from '../table.js';
@@ -18,10 +18,9 @@ export function subscriptions({ root, query, signal, may }) {
   const search = field('search', 'Search filter or client ID');
   const topic = field('topic', 'Matching topic');
   const total = h('span', { class: 'quiet', role: 'status' });
-  const table = new Table({ label: 'Subscriptions', key: (/** @type {API.Subscription} */ s) => `${s.member}\0${s.client_id}\0${s.filter}\0${s.at}`, columns: columns(may, () => refresh()) });
+  const table = new Table({ label: 'Subscriptions', key: (/** @type {API.Subscription} */ s) => `${s.client_id}\0${s.filter}\0${s.at}`, columns: columns(may, () => refresh()) });
   const pages = pager(() => refresh());
-  const missing = h('div', {});
-  put(root, h('h1', {}, 'Subscriptions'), h('div', { class: 'bar' }, search, topic, total), missing, table.element, pages.element);
+  put(root, h('h1', {}, 'Subscriptions'), h('div', { class: 'bar' }, search, topic, total), table.element, pages.element);
 
   function changed() {
     pages.reset();
@@ -37,7 +36,6 @@ export function subscriptions({ root, query, signal, may }) {
       table.update(found.subscriptions, asked.search || asked.topic ? 'No subscriptions match.'
         : [h('p', {}, 'No subscriptions. To create one, run:'), h('pre', {}, "linnet sub -t 'hello/#' -v")]);
       if (found.total !== undefined) say(total, counted(found.total, 'subscription'));
-      put(missing, lacking(found.partial));
       pages.update(found.next, '');
     } catch (err) {
       if (!(err instanceof APIError) || err.status !== 422) throw err;
@@ -72,16 +70,13 @@ function columns(may, changed) {
     },
     {
       title: 'Client', text: (s) => String(s.connected),
-      draw: (s) => [
-        s.inline ? h('span', { class: 'quiet' }, 'broker (internal)') : clientLink(s.client_id, s.connected),
-        s.member !== undefined && h('span', { class: 'quiet' }, ` on member ${s.member}`),
-      ],
+      draw: (s) => (s.inline ? h('span', { class: 'quiet' }, 'broker (internal)') : clientLink(s.client_id, s.connected)),
     },
     { title: 'QoS', kind: 'number wide', text: (s) => String(s.qos) },
     { title: 'Options', kind: 'wide', text: options },
     { title: 'Since', kind: 'number wide', text: (s) => ago(s.at) },
   ];
-  const mayEnd = (/** @type {API.Subscription} */ s) => !s.inline && !isOwn(s.client_id) && (s.member ?? '') === member.own;
+  const mayEnd = (/** @type {API.Subscription} */ s) => !s.inline && !isOwn(s.client_id);
   if (may('admin')) {
     list.push({ title: 'Actions', kind: 'number wide', text: (s) => String(mayEnd(s)), draw: (s) => mayEnd(s) && h('button', { type: 'button', class: 'plain', 'aria-label': `Unsubscribe ${visible(s.client_id)} from ${visible(s.filter)}`, onclick: () => end(s) }, 'Unsubscribe') });
   }

@@ -3,7 +3,6 @@
 import { getSubscriptions, send } from '../api.js';
 import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
-import { lacking } from '../facts.js';
 import { count, counted, now, timeOfDay, visible } from '../format.js';
 import { oneLine, PayloadView } from '../payload.js';
 import { to, toClient } from '../route.js';
@@ -189,12 +188,12 @@ function publisher(first, publish, looks) {
     const published = `Published at ${timeOfDay(now())}.`;
     put(outcome, h('p', {}, published));
     if (!looks) return;
-    const { total = 0, ...found } = await getSubscriptions({ topic: m.topic, limit: 10 });
+    const { total = 0, subscriptions } = await getSubscriptions({ topic: m.topic, limit: 10 });
     put(outcome, h('p', {}, `${published} `, total ? `${counted(total, 'subscription')} matched.` : 'No subscriptions match this topic.'),
-      h('ul', { class: 'plain-list' }, found.subscriptions.filter((s) => !s.inline).map((s) => h('li', {},
+      h('ul', { class: 'plain-list' }, subscriptions.filter((s) => !s.inline).map((s) => h('li', {},
         h('a', { class: 'id', href: toClient(s.client_id) }, visible(s.client_id)),
         !tenancy.own && [' · ', h('a', { href: to(['why'], { client: s.client_id, topic: m.topic, qos: m.qos }) }, 'Diagnose')]))),
-      lacking(found.partial), total > 10 && h('p', { class: 'quiet' }, `Showing the first 10 of ${count(total)}.`));
+      total > 10 && h('p', { class: 'quiet' }, `Showing the first 10 of ${count(total)}.`));
   }
 
   function showEarlier() {

@@ -10,14 +10,13 @@ const verdicts = {
   delivered: ['good', 'The message would be delivered immediately.'],
   queued: ['warn', 'The message would be queued and delivered later.'],
   perhaps: ['warn', 'The message may be delivered. The checks below show what it depends on.'],
-  partial: ['warn', 'The message may be delivered: the client may be on an unreachable member.'],
   not_delivered: ['bad', 'The message would not be delivered.'],
 };
 
 /** @type {Record<string, string>} */
 const names = {
   publisher: 'Publisher', subscriber: 'Subscriber', session: 'Session', subscription: 'Subscription', shared: 'Shared subscription', connection: 'Connection', window: 'In-flight window',
-  queue: 'Queue', size: 'Size', link: 'Link', stalled: 'Link', member: 'Member',
+  queue: 'Queue', size: 'Size',
   login: 'Login', refused_login: 'Login', refused_subscription: 'Subscription', refused_publish: 'Refused publish', acl: 'ACL', lost: 'Dropped messages',
   publisher_state: 'Publisher', client_state: 'Client', lag: 'Lag', silence: 'Acknowledgments', alarm: 'Alarm', history: 'Message history', exclusive: 'Exclusive subscription',
 };
@@ -37,7 +36,7 @@ export function why({ root, query, signal, may }) {
     remember(asked);
     try {
       const found = await get('why', { client_id: asked.client, topic: asked.topic, publisher: asked.publisher, qos: asked.qos }, signal);
-      const [kind, text] = verdicts[found.verdict === 'perhaps' && found.partial && !found.member ? 'partial' : found.verdict] ?? ['', found.verdict];
+      const [kind, text] = verdicts[found.verdict] ?? ['', found.verdict];
       put(answer,
         h('div', { class: 'state' }, h('p', { class: kind }, text)),
         h('ul', { class: 'findings' }, found.findings.map((/** @type {API.Finding} */ f) => (
@@ -72,7 +71,6 @@ function mend({ check, denied }, asked, admin) {
     const client = denied === 'publish' ? asked.publisher : asked.client;
     return h('a', { href: to(['access'], { client, topic: asked.topic, action: denied }) }, 'Test the ACL');
   }
-  if (check === 'link' || check === 'member') return h('a', { href: to(['server']) }, 'View members');
   if (check === 'alarm') return h('a', { href: to(['alarms']) }, 'View alarms');
   if (asked.publisher && check.includes('publish')) return h('a', { href: toClient(asked.publisher) }, 'View publisher');
   if (!asked.client) return h('a', { href: to(['subscriptions']) }, 'View subscriptions');
