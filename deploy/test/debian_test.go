@@ -48,7 +48,7 @@ func TestDebian(t *testing.T) {
 		t.Error("the old program still runs")
 	}
 	s.find(secure)
-	in.run("systemctl reload linnet; linnet upgrade; systemctl is-active linnet; test -s /usr/share/man/man1/linnet.1.gz")
+	in.run("systemctl reload linnet; linnet upgrade; systemctl is-active linnet; test -s /usr/share/man/man1/linnet.1.gz -a -s /usr/share/man/man1/linnet-serve.1.gz")
 
 	// Certificates that root makes, and a file that /etc/default/linnet names.
 	in.run(`linnet certs --dir /etc/linnet/other; echo 'listeners: [{address: "127.0.0.1:1885"}]' >/etc/linnet/other.yaml

@@ -41,6 +41,17 @@ func (e *entries) read(file string) []byte {
 
 func (e *entries) copy(name, file string) { e.add(name, 0o644, e.read(file)) }
 
+// manPages returns the paths of the generated man pages, in order.
+func (e *entries) manPages(work string) (paths []string) {
+	dir := filepath.Join(work, "man1")
+	pages, err := os.ReadDir(dir)
+	e.err = errors.Join(e.err, err)
+	for _, page := range pages {
+		paths = append(paths, filepath.Join(dir, page.Name()))
+	}
+	return paths
+}
+
 // archiveFiles returns the files of a platform's archive.
 func (b *build) archiveFiles() *entries {
 	e := new(entries)
@@ -48,7 +59,9 @@ func (b *build) archiveFiles() *entries {
 		e.add("linnet.exe", 0o755, b.program)
 	} else {
 		e.add("linnet", 0o755, b.program)
-		e.copy("linnet.1", filepath.Join(b.work, "linnet.1"))
+		for _, page := range e.manPages(b.work) {
+			e.copy("man/man1/"+filepath.Base(page), page)
+		}
 	}
 	for _, name := range []string{"README.md", "CHANGELOG.md", "LICENSE"} {
 		e.copy(name, b.path(name))

@@ -38,7 +38,9 @@ func (b *build) debFiles() *entries {
 	e.add("/usr/bin/linnet", 0o755, b.program)
 	e.copy("/usr/lib/systemd/system/linnet.service", b.path("deploy/systemd/linnet.service"))
 	e.copy(defaults, b.path("deploy/deb/default"))
-	e.add("/usr/share/man/man1/linnet.1.gz", 0o644, compressDoc(e.read(filepath.Join(b.work, "linnet.1"))))
+	for _, page := range e.manPages(b.work) {
+		e.add("/usr/share/man/man1/"+filepath.Base(page)+".gz", 0o644, compressDoc(e.read(page)))
+	}
 	e.copy("/usr/share/bash-completion/completions/linnet", filepath.Join(b.work, "linnet.bash"))
 	e.add("/usr/share/lintian/overrides/linnet", 0o644, []byte(overrides))
 	e.add(docs+"copyright", 0o644, fmt.Appendf(nil, copyright, b.time.Year(), b.homepage()))

@@ -21,7 +21,7 @@ func small(t *testing.T) *build {
 		source: "../..", work: t.TempDir(), version: "1.2.3-rc.1", commit: "abc", time: time.Unix(1_700_000_000, 0).UTC(),
 		module: "example.com/Owner/linnet", maintainer: "n <n@example.com>",
 	}
-	put(t, r.work, "linnet.1", "page", "linnet.bash", "completion")
+	put(t, r.work, "man1/linnet.1", "page", "man1/linnet-serve.1", "page", "linnet.bash", "completion")
 	license, err := os.ReadFile("../../LICENSE")
 	if err != nil {
 		t.Fatal(err)
@@ -60,6 +60,16 @@ func TestSameBytes(t *testing.T) {
 	for i := range first {
 		if !bytes.Equal(made(t, first[i]), made(t, second[i])) {
 			t.Errorf("file %d differs", i)
+		}
+	}
+}
+
+func TestManPages(t *testing.T) {
+	t.Parallel()
+	b := small(t)
+	for name, files := range map[string]*entries{"/usr/share/man/man1/linnet-serve.1.gz": b.debFiles(), "man/man1/linnet-serve.1": b.archiveFiles()} {
+		if files.err != nil || !slices.ContainsFunc(files.all, func(e entry) bool { return e.name == name }) {
+			t.Errorf("%s is missing: %v", name, files.err)
 		}
 	}
 }

@@ -1,14 +1,17 @@
-// Command manpage writes linnet.1, made from the help of all commands, and linnet.bash, which
-// completes them, into a directory: "manpage DIR VERSION DATE".
+// Command manpage writes a man page for each command into DIR/man1, and their bash completion to
+// DIR/linnet.bash: "manpage DIR VERSION DATE".
 package main
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/cobra/doc"
 	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/commands"
@@ -19,84 +22,77 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: manpage DIR VERSION DATE")
 		os.Exit(2)
 	}
-	root, dir := commands.All(), os.Args[1]
-	err := os.WriteFile(filepath.Join(dir, "linnet.1"), []byte(page(root, os.Args[2], os.Args[3])), 0o600)
-	if err == nil {
-		err = root.GenBashCompletionFileV2(filepath.Join(dir, "linnet.bash"), true)
-	}
-	if err != nil {
+	if err := write(os.Args[1], os.Args[2], os.Args[3]); err != nil {
 		fmt.Fprintln(os.Stderr, "manpage:", err)
 		os.Exit(1)
 	}
 }
 
-const ending = ".SH EXIT STATUS\n" +
-	"0 on success, 1 on failure, 2 on a usage error, 3 if the command finished but its result is incomplete.\n" +
-	".SH FILES\n.TP\n.I /etc/linnet/linnet.yaml\nThe service's configuration file (optional).\n.TP\n.I /var/lib/linnet\nThe service's data " +
-	"directory.\n.SH SEE ALSO\nA running broker serves its manual at http://127.0.0.1:8081/docs/.\n"
+// rootSections is the Markdown that follows the description in linnet(1).
+const rootSections = `
 
-// page is the manual page, in the macros of man(7).
-func page(root *cobra.Command, version, date string) string {
+# EXIT STATUS
+0 on success, 1 on failure, 2 on a usage error, 3 if the command finished but its result is incomplete.
+
+# FILES
+*/etc/linnet/linnet.yaml* is the service's configuration file (optional), and */var/lib/linnet* is its data directory.
+
+# MANUAL
+A running broker serves its manual at ` + "`http://127.0.0.1:8081/docs/`."
+
+// write generates the files. They depend only on its arguments and the commands.
+func write(dir, version, date string) error {
+	day, err := time.Parse(time.DateOnly, date)
+	if err != nil {
+		return err
+	}
+	root := commands.All()
+	if err := root.GenBashCompletionFileV2(filepath.Join(dir, "linnet.bash"), true); err != nil {
+		return err
+	}
+	pages := filepath.Join(dir, "man1")
+	if err := os.MkdirAll(pages, 0o700); err != nil {
+		return err
+	}
+	escapeHelp(root)
+	root.Long += rootSections
+	return doc.GenManTree(root, &doc.GenManHeader{Date: &day, Source: "Linnet " + version, Manual: "Linnet Manual"}, pages)
+}
+
+// escapeHelp prepares the help of a command and its subcommands, which is plain text, for a generator that
+// reads Markdown.
+func escapeHelp(cmd *cobra.Command) {
+	cmd.DisableAutoGenTag = true
+	cmd.Use = escape(cmd.Use)
+	cmd.Short = escape(cmd.Short)
+	cmd.Long = markdown(cmd.Long)
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		f.Usage = escape(strings.ReplaceAll(f.Usage, "`", "")) // backquotes mark the name of the value
+	})
+	for _, sub := range cmd.Commands() {
+		escapeHelp(sub)
+	}
+}
+
+// markdown converts a description. Its indented lines keep their layout.
+func markdown(text string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, ".TH LINNET 1 %s \"Linnet %s\"\n.ad l\n.SH NAME\nlinnet \\- %s\n", date, version, escape(root.Short))
-	fmt.Fprintf(&b, ".SH SYNOPSIS\n.B linnet\n[command] [flags]\n.SH DESCRIPTION\n%s\n.SH COMMANDS\n", paragraphs(root.Long))
-	writeSubcommands(&b, root)
-	return b.String() + ending
+	wasIndented := false
+	for line := range strings.Lines(text) {
+		isIndented := strings.HasPrefix(line, "  ")
+		if isIndented != wasIndented {
+			b.WriteString("\n")
+		}
+		if isIndented {
+			b.WriteString("    " + line)
+		} else {
+			b.WriteString(escape(line))
+		}
+		wasIndented = isIndented
+	}
+	return b.String()
 }
 
-// writeSubcommands describes the commands below one, and theirs.
-func writeSubcommands(b *strings.Builder, parent *cobra.Command) {
-	for _, cmd := range parent.Commands() {
-		if !cmd.IsAvailableCommand() {
-			continue
-		}
-		text := cmd.Long
-		if text == "" {
-			text = cmd.Short + "."
-		}
-		fmt.Fprintf(b, ".SS %s\n%s\n", escape(parent.CommandPath()+" "+cmd.Use), paragraphs(text))
-		if cmd.HasExample() {
-			fmt.Fprintf(b, ".PP\n.nf\n%s\n.fi\n", escape(cmd.Example))
-		}
-		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if !f.Hidden && f.Name != "help" {
-				b.WriteString(flag(f))
-			}
-		})
-		writeSubcommands(b, cmd)
-	}
-}
+var markup = regexp.MustCompile("[\\\\`*_#<>\\[\\]|~&]")
 
-func flag(f *pflag.Flag) string {
-	value, usage := pflag.UnquoteUsage(f)
-	names := "--" + f.Name
-	if f.Shorthand != "" {
-		names = "-" + f.Shorthand + ", " + names
-	}
-	switch f.DefValue {
-	case "", "0", "0s", "false", "[]":
-	default:
-		usage += " (default " + f.DefValue + ")"
-	}
-	return fmt.Sprintf(".TP\n\\fB%s\\fR \\fI%s\\fR\n%s\n", escape(names), escape(value), paragraphs(usage))
-}
-
-// paragraphs escapes lines that might be mistaken for roff requests.
-func paragraphs(text string) string {
-	lines := strings.Split(strings.TrimSpace(text), "\n")
-	for i, line := range lines {
-		switch {
-		case line == "":
-			lines[i] = ".PP"
-		case line[0] == '.' || line[0] == '\'':
-			lines[i] = `\&` + escape(line)
-		default:
-			lines[i] = escape(line)
-		}
-	}
-	return strings.Join(lines, "\n")
-}
-
-func escape(text string) string {
-	return strings.NewReplacer(`\`, `\e`, "-", `\-`, `"`, `\(dq`).Replace(text)
-}
+func escape(text string) string { return markup.ReplaceAllString(text, `\$0`) }

@@ -1,31 +1,43 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/linnetmq/linnet/cmd/linnet/internal/command/commands"
 )
 
-func TestPage(t *testing.T) {
+func TestPages(t *testing.T) {
 	t.Parallel()
-	text := page(commands.All(), "1.2.3", "2026-01-02")
-	for _, want := range []string{
-		`.TH LINNET 1 2026-01-02 "Linnet 1.2.3"`, ".SS linnet passwd add file user\n",
-		"\\fB\\-c, \\-\\-config\\fR \\fIfile\\fR\n", "(default 365)",
+	dir := t.TempDir()
+	if err := write(dir, "1.2.3", "2026-01-02"); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct{ file, want string }{
+		{"man1/linnet.1", `.TH "LINNET" "1" "Jan 2026" "Linnet 1.2.3"`},
+		{"man1/linnet.1", ".SH EXIT STATUS"},
+		{"man1/linnet.1", "linnet-serve(1)"},
+		{"man1/linnet-passwd-add.1", "linnet passwd add file user"},
+		{"man1/linnet-serve.1", "--config"},
+		{"linnet.bash", "__start_linnet"},
 	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("the page has no %q", want)
+		text, err := os.ReadFile(filepath.Join(dir, tt.file))
+		if err != nil || !strings.Contains(string(text), tt.want) {
+			t.Errorf("%s has no %q: %v", tt.file, tt.want, err)
+		}
+		if strings.Contains(string(text), "Auto generated") {
+			t.Errorf("%s has the generator's footer", tt.file)
 		}
 	}
-	if strings.Contains(text, ".SS linnet homeassistant") {
-		t.Error("the page has a hidden command")
+	if _, err := os.Stat(filepath.Join(dir, "man1", "linnet-homeassistant.1")); err == nil {
+		t.Error("a hidden command has a page")
 	}
 }
 
-func TestTextIsNoRequest(t *testing.T) {
+func TestHelpIsNoMarkdown(t *testing.T) {
 	t.Parallel()
-	if got, want := paragraphs(".so x\n\n'a\\b"), "\\&.so x\n.PP\n\\&'a\\eb"; got != want {
+	const want = "\\*.pem \\<a\\_b\\> C:\\\\x\n\n      linnet sub -t '#'\n\nend"
+	if got := markdown("*.pem <a_b> C:\\x\n  linnet sub -t '#'\nend"); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
