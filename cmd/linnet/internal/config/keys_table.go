@@ -23,10 +23,10 @@ func (t *Table) keys() Keys {
 			`Name used in rules, as in lookup("devices", client_id).`,
 		},
 		{"file", File(&t.File, ""), "CSV file with column names in the first line, or JSON file. It is reloaded when it changes."},
-		{"key", AnyText(&t.Key, "", "the name of a column"), "Column used to look up rows. Default: the first column."},
+		{"key", AnyText(&t.Key, "", "the name of a column"), "Column used to look up rows. It also identifies the header row below a title. Default: the first column."},
 		{
 			"decimal_mark", Choice(&t.DecimalMark, "", "point", "comma"),
-			"Decimal mark of numbers in a CSV file. The other mark is treated as the thousands separator. Default: detected from the cells.",
+			"Decimal mark of numbers in a CSV file. The other mark is treated as the thousands separator. Default: the mark that the file shows; an ambiguous number is an error.",
 		},
 		{
 			"string_columns", Words(&t.StringColumns, "column names such as firmware", func(string) error { return nil }),

@@ -1,25 +1,26 @@
 package tables
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 )
 
 // column converts the cells of one column of a CSV file to JSON.
 type column struct {
-	name            string
 	isKey, isString bool
 
 	// Set by survey.
 	values, numbers int   // how many cells are not empty, and how many of them are numbers
 	proven          marks // the decimal marks seen in unambiguous cells
 	groupsByPoint   bool  // a cell may have a point as its thousands separator, like 1.800 or 1.234,5
+	hasLists        bool  // a cell like 1,2,3 shows that commas separate values
 
-	// Set by chooseMarks.
-	accepted marks // the decimal marks that make a cell a number
-	mark     byte  // the decimal mark in a cell like 1.800
-	certain  bool  // whether mark is more than a guess
-	declared bool  // mark comes from decimal_mark
+	// Set by chooseMarks. A mark that is in neither fraction nor thousands leaves 1.800 ambiguous.
+	accepted  marks // the decimal marks that make a cell like 30.5 a number
+	fraction  marks // the mark that makes a cell like 1.800 mean 1.8
+	thousands marks // the mark that makes it mean 1800
+	declared  bool  // the marks come from decimal_mark
 }
 
 // marks is a set of decimal marks.
@@ -37,6 +38,9 @@ func markOf(b byte) marks {
 	return point
 }
 
+// other returns the comma for the point, and the point for the comma.
+func (m marks) other() marks { return (point | comma) &^ m }
+
 // numeral is a cell that is written like a number.
 type numeral struct {
 	mark      byte // its last '.' or ','; 0 for an integer
@@ -52,8 +56,8 @@ var (
 	// formatted matches a number with a sign, a currency symbol or spaces that a spreadsheet has added.
 	formatted = regexp.MustCompile(`^[-+−(\p{Sc}\p{Zs}]*[.,]?\d[\d.,'’\p{Zs}]*([eE][-+]\d+)?[-%)\p{Sc}\p{Zs}]*$`)
 	// scientific matches the scientific notation in which a spreadsheet rounds a long identifier.
-	scientific        = regexp.MustCompile(`^-?\d([.,]\d+)?E[-+]\d+$`)
-	versionColumnName = regexp.MustCompile(`(?i)version|firmware|release|revision|(^|[^a-z])(fw|sw|hw|ver|rev)($|[^a-z])`)
+	scientific = regexp.MustCompile(`^-?\d([.,]\d+)?E[-+]\d+$`)
+	numberList = regexp.MustCompile(`^\d+(,\d+){2,}$`)
 )
 
 func parseNumeral(cell string) (n numeral, ok bool) {
@@ -78,6 +82,9 @@ func (c *column) survey(cell string) {
 		c.values++
 	}
 	n, ok := parseNumeral(cell)
+	if !ok && numberList.MatchString(cell) {
+		c.hasLists = true
+	}
 	if !ok || n.whole {
 		return
 	}
@@ -89,31 +96,35 @@ func (c *column) survey(cell string) {
 	}
 }
 
-// chooseMarks decides how each column writes its numbers. A cell like "1,2" may be a list. Its comma is a
-// decimal mark in a file with semicolons, which spreadsheets write where numbers have one, and in a column
-// that also has a cell like 1.800.
+// chooseMarks sets how each column writes its numbers, as far as decimal_mark or the file shows that.
 func chooseMarks(columns []column, separator rune, declared string) {
 	var inFile marks
 	for i := range columns {
-		if c := &columns[i]; !c.isKey && !c.isString && !versionColumnName.MatchString(c.name) {
+		if c := &columns[i]; !c.isKey && !c.isString && (!c.hasLists || separator == ';') {
 			inFile |= c.proven
 		}
 	}
 	for i := range columns {
 		c := &columns[i]
-		if c.accepted = point; separator == ';' || c.proven == comma && c.groupsByPoint {
+		// A cell like 1,2 may be a list. Spreadsheets write semicolons where numbers have a decimal comma.
+		c.accepted = point
+		if separator == ';' || c.proven == comma && c.groupsByPoint {
 			c.accepted |= comma
 		}
 		switch {
 		case declared != "":
-			c.mark = map[string]byte{"point": '.', "comma": ','}[declared]
-			c.accepted, c.certain, c.declared = markOf(c.mark), true, true
-		case c.proven == point, c.proven == 0 && inFile == point:
-			c.mark, c.certain = '.', c.proven != 0 || separator != ';'
-		case (c.proven == comma || c.proven == 0 && inFile == comma) && c.accepted&comma != 0:
-			c.mark, c.certain = ',', true
-		case separator == ',' && (c.proven|inFile)&comma == 0:
-			c.mark, c.certain = '.', true
+			c.declared = true
+			c.accepted = map[string]marks{"point": point, "comma": comma}[declared]
+			c.fraction = c.accepted
+			c.thousands = c.accepted.other()
+		case c.proven == point, c.proven == comma && c.accepted&comma != 0:
+			c.fraction = c.proven
+			c.thousands = c.proven.other()
+		case c.proven != 0: // the column has both marks, or its commas may separate lists
+		case separator == ';':
+			c.fraction = inFile & comma
+		case inFile == point, inFile == 0 && separator == ',':
+			c.fraction = point
 		}
 	}
 }
@@ -123,60 +134,65 @@ const (
 	hintSetString = "add the column to string_columns"
 )
 
-// The kinds of warnings about a cell. Each continues the sentence "1.800 is read as".
-const (
-	mayBeNumber    = "a string; if it is a number, " + hintSetMark
-	mayBeFraction  = "an integer, because other cells use the other decimal mark; " + hintSetMark
-	mayBeThousands = "a decimal number, but might be an integer with a thousands separator; " + hintSetMark
-	mayBeVersion   = "a number, which drops the trailing zero; if it is a version, " + hintSetString
-	mayBeRounded   = "a string, and the spreadsheet might have rounded it; save the column with all of its digits"
-	amongNumbers   = "a string, but other cells are numbers; save it as a plain number, or " + hintSetString
+// The errors about an ambiguous cell. Each continues a sentence that begins with the cell.
+var (
+	errFractionOrThousands = errors.New("could have a decimal mark or a thousands separator; " + hintSetMark)
+	errNumberOrString      = errors.New("could be a number or a string; " + hintSetMark)
 )
 
-// convert returns a cell as JSON. If the cell is ambiguous, warning explains that and how to resolve it.
-func (c *column) convert(cell string) (value []byte, warning string) {
+// The kinds of warnings about a cell that is no number. Each continues the sentence "1 800 is read as".
+const (
+	otherMark    = "a string, because it does not have the mark that decimal_mark specifies; correct it, or " + hintSetString
+	mayBeRounded = "a string, and the spreadsheet might have rounded it; save the column with all of its digits"
+	amongNumbers = "a string, but other cells are numbers; save it as a plain number, or " + hintSetString
+)
+
+// convert returns a cell as JSON, or an error if it is ambiguous. A warning is about a string that was
+// probably meant to be a number.
+func (c *column) convert(cell string) (value []byte, warning string, err error) {
 	switch {
 	case cell == "":
-		return []byte("null"), ""
+		return []byte("null"), "", nil
 	case c.isString:
-		return quoted(cell), ""
+		return quoted(cell), "", nil
 	case strings.EqualFold(cell, "true") || strings.EqualFold(cell, "false"):
-		return []byte(strings.ToLower(cell)), ""
+		return []byte(strings.ToLower(cell)), "", nil
 	}
 	n, ok := parseNumeral(cell)
+	mark := markOf(n.mark)
 	switch {
 	case !ok:
-		return quoted(cell), c.warningAboutString(cell)
+		return quoted(cell), c.warningAboutString(cell), nil
 	case n.mark == 0:
-		return []byte(cell), ""
-	case n.ambiguous:
-		return c.convertAmbiguous(cell, n)
-	case n.whole && c.declared && n.mark != c.mark:
-		return withoutGrouping(cell, c.mark), ""
+		return []byte(cell), "", nil
 	case n.whole:
-		return quoted(cell), c.warningAboutString(cell)
-	case c.accepted&markOf(n.mark) == 0:
-		return quoted(cell), mayBeNumber
-	}
-	return withoutGrouping(cell, n.mark), c.warningAboutVersion(cell)
-}
-
-// convertAmbiguous converts a cell like 1.800.
-func (c *column) convertAmbiguous(cell string, n numeral) (value []byte, warning string) {
-	switch {
-	case c.mark == n.mark && c.certain:
-		return withoutGrouping(cell, c.mark), c.warningAboutVersion(cell)
+		return c.convertWhole(cell, mark)
+	case n.ambiguous && mark == c.thousands:
+		return withoutGrouping(cell, 0), "", nil
+	case n.ambiguous && mark == c.fraction, !n.ambiguous && c.accepted&mark != 0:
+		return withoutGrouping(cell, n.mark), "", nil
 	case c.declared:
-		return withoutGrouping(cell, c.mark), ""
-	case c.mark != 0 && c.mark != n.mark && (c.proven != 0 || c.accepted&markOf(n.mark) != 0):
-		return withoutGrouping(cell, c.mark), mayBeFraction
-	case c.accepted&markOf(n.mark) == 0:
-		return quoted(cell), mayBeNumber
+		return quoted(cell), otherMark, nil
+	case c.hasLists && c.accepted&mark == 0:
+		return quoted(cell), "", nil
+	case n.ambiguous:
+		return nil, "", errFractionOrThousands
 	}
-	return withoutGrouping(cell, n.mark), mayBeThousands
+	return nil, "", errNumberOrString
 }
 
-// withoutGrouping returns a number as JSON, given its decimal mark.
+// convertWhole converts a cell like 1.234.567, which may also be an IP address or a list.
+func (c *column) convertWhole(cell string, mark marks) (value []byte, warning string, err error) {
+	switch {
+	case c.declared && mark == c.thousands:
+		return withoutGrouping(cell, 0), "", nil
+	case !c.declared && c.numbers > 0 && !c.isKey && !c.hasLists:
+		return nil, "", errNumberOrString
+	}
+	return quoted(cell), c.warningAboutString(cell), nil
+}
+
+// withoutGrouping returns a number as JSON, given its decimal mark, which is 0 for an integer.
 func withoutGrouping(cell string, mark byte) []byte {
 	number := make([]byte, 0, len(cell))
 	for _, b := range []byte(cell) {
@@ -189,21 +205,13 @@ func withoutGrouping(cell string, mark byte) []byte {
 	return number
 }
 
-// warningAboutVersion warns that version 1.10 would become 1.1. A measurement like 30.50 loses nothing.
-func (c *column) warningAboutVersion(cell string) string {
-	if !strings.HasSuffix(cell, "0") || !versionColumnName.MatchString(c.name) {
-		return ""
-	}
-	return mayBeVersion
-}
-
 // warningAboutString warns about a number that a spreadsheet has formatted, and a cell like #DIV/0! among
 // numbers.
 func (c *column) warningAboutString(cell string) string {
 	switch {
 	case strings.Contains(cell, "E") && scientific.MatchString(cell):
 		return mayBeRounded
-	case c.numbers == 0 || c.isKey || strings.Trim(cell, "0123456789") == "":
+	case c.numbers == 0 || c.isKey || c.hasLists || strings.Trim(cell, "0123456789") == "":
 	case 2*c.numbers > c.values || formatted.MatchString(cell):
 		return amongNumbers
 	}

@@ -27,12 +27,9 @@ var errEmpty = errors.New("the file is empty; put the column names in the first 
 
 // readCSV reads a file twice: how a number is written depends on the other cells of its column.
 func readCSV(found *rows, text []byte, c *config.Table) error {
-	s, err := openSheet(text)
+	s, err := openSheet(text, c.Key)
 	if err != nil {
 		return err
-	}
-	if s.titleLine > 0 {
-		found.warn("title", "line %d is treated as a title and line %d as the header row; if that is correct, delete the title", s.titleLine, s.line)
 	}
 	columns := make([]column, len(s.header))
 	if err := s.eachRow(func(cells []string, _ int) error {
@@ -47,17 +44,26 @@ func readCSV(found *rows, text []byte, c *config.Table) error {
 		return fmt.Errorf("line %d: %w", s.line, err)
 	}
 	chooseMarks(columns, s.separator, c.DecimalMark)
+	values := make([][]byte, len(columns))
 	return s.eachRow(func(cells []string, line int) error {
 		if cells[found.key] == "" {
 			found.warn("no key", "line %d is skipped because its key column %s is empty", line, excerpt(found.keyName))
+			return nil
 		}
-		return found.addCells(cells[found.key], func(i int) []byte {
-			value, warning := columns[i].convert(cells[i])
-			if warning != "" { // one warning of each kind per column, so that a harmless one does not hide another
-				found.warn(fmt.Sprint("column ", i, warning), "line %d, column %s: %s is read as %s", line, excerpt(s.header[i]), excerpt(cells[i]), warning)
+		for i, cell := range cells {
+			if found.names[i] == nil { // rules cannot read it
+				continue
 			}
-			return value
-		})
+			value, warning, err := columns[i].convert(cell)
+			if err != nil {
+				return fmt.Errorf("column %s: %s %w", excerpt(s.header[i]), excerpt(cell), err)
+			}
+			if warning != "" { // one warning of each kind per column, so that a harmless one does not hide another
+				found.warn(fmt.Sprint("column ", i, warning), "line %d, column %s: %s is read as %s", line, excerpt(s.header[i]), excerpt(cell), warning)
+			}
+			values[i] = value
+		}
+		return found.addCells(cells[found.key], func(i int) []byte { return values[i] })
 	})
 }
 
@@ -71,9 +77,10 @@ func (s *sheet) nameColumns(found *rows, columns []column, c *config.Table) erro
 		found.keyName = s.header[found.key]
 	}
 	for i, name := range s.header {
-		columns[i].name, columns[i].isKey, columns[i].isString = name, i == found.key, slices.Contains(c.StringColumns, name)
+		columns[i].isKey = i == found.key
+		columns[i].isString = slices.Contains(c.StringColumns, name)
 		if name == "" && columns[i].values > 0 {
-			found.warn("unnamed", "column %d has values but no name in line %d, so rules cannot read it; name the column, or delete any lines above the header row", i+1, s.line)
+			found.warn("unnamed", "column %d has values but no name in line %d, so rules cannot read it; name the column, or set key to a column of the header row", i+1, s.line)
 		}
 	}
 	for _, name := range c.StringColumns {
@@ -87,8 +94,8 @@ func (s *sheet) nameColumns(found *rows, columns []column, c *config.Table) erro
 // separatorLine is how Excel lets a file declare its separator.
 var separatorLine = regexp.MustCompile(`^"?(?i:sep)=([,;\t|])"?[,;\t|]*\n`)
 
-// openSheet finds the separator and the header.
-func openSheet(text []byte) (*sheet, error) {
+// openSheet finds the separator and the header. key is the name of a column, or "".
+func openSheet(text []byte, key string) (*sheet, error) {
 	separators := ",;\t|"
 	if m := separatorLine.FindSubmatch(text); m != nil {
 		separators, text = string(m[1]), text[len(m[0])-1:] // keep the line break, so that line numbers stay correct
@@ -98,7 +105,7 @@ func openSheet(text []byte) (*sheet, error) {
 	var bestRank []int
 	for _, separator := range separators {
 		s := &sheet{text: text, separator: separator}
-		err := s.findHeader()
+		err := s.findHeader(key)
 		// The best separator gives a header of several columns, rows that fit it, the shortest title, and the most columns.
 		rank := []int{min(countNonEmpty(s.header), 2), s.sampleFits(), -s.titleLine, len(s.header)}
 		if best == nil || slices.Compare(rank, bestRank) > 0 {
@@ -115,40 +122,6 @@ const (
 )
 
 var errStopIteration = errors.New("no more records are needed")
-
-// findHeader uses the first line as the header, unless it begins a title: lines with a single value, followed
-// by a line of several names and a row of several values.
-func (s *sheet) findHeader() error {
-	seen, previous := 0, 0
-	var names *sheet // the result if there is a title
-	err := s.eachRecord(func(cells []string, line int) error {
-		isSeveral := countNonEmpty(cells) > 1
-		switch seen++; {
-		case seen == 1:
-			if s.header, s.line = slices.Clone(cells), line; isSeveral {
-				return errStopIteration
-			}
-		case names != nil:
-			if len(cells) > 1 {
-				*s = *names
-			}
-			return errStopIteration
-		case isSeveral && !slices.ContainsFunc(cells, isPlainNumber):
-			names = &sheet{text: s.text, separator: s.separator, header: slices.Clone(cells), line: line, titleLine: previous}
-		case isSeveral, seen > maxTitleLines:
-			return errStopIteration
-		}
-		previous = line
-		return nil
-	})
-	switch {
-	case s.header != nil: // eachRow reports errors after the header
-		return nil
-	case err != nil:
-		return err
-	}
-	return errEmpty
-}
 
 // sampleFits returns 1 if the first rows have the columns of the header, else 0.
 func (s *sheet) sampleFits() int {

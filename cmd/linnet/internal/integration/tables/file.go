@@ -18,7 +18,7 @@ var (
 	errWorkbook = errors.New("spreadsheet workbooks are not supported; save the file as CSV in UTF-8")
 )
 
-// readFile reads JSON if the file begins like JSON, else CSV.
+// readFile reads JSON if the file is named .json or begins like JSON, else CSV. A mounted file often has no extension.
 func readFile(c *config.Table) (*rows, error) {
 	if info, err := os.Stat(c.File); err == nil && info.Size() > maxBytes {
 		return nil, textfile.About(fmt.Errorf("%s: %w", c.File, errLarge), c.File)
@@ -32,14 +32,12 @@ func readFile(c *config.Table) (*rows, error) {
 	}
 	found := newRows()
 	switch rest := bytes.TrimSpace(text); {
-	case len(rest) > 0 && (rest[0] == '{' || rest[0] == '['):
+	case extension == ".json", len(rest) > 0 && (rest[0] == '{' || rest[0] == '['):
 		err = readJSON(found, text, c.Key)
 	case extension == ".yaml" || extension == ".yml":
 		err = errYAML
 	default:
-		if err = readCSV(found, text, c); err != nil && extension == ".json" {
-			err = errors.New("invalid JSON: the file must start with { or [, with no comment before it")
-		}
+		err = readCSV(found, text, c)
 	}
 	if err != nil {
 		return nil, textfile.About(fmt.Errorf("%s: %w", c.File, err), c.File)

@@ -17,6 +17,9 @@ func readJSON(found *rows, text []byte, key string) error {
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	opening, err := d.Token()
+	if opening != json.Delim('{') && opening != json.Delim('[') {
+		return errors.New("expected a JSON object or list")
+	}
 	for number := 1; err == nil && d.More(); number++ {
 		var name json.Token
 		var row json.RawMessage

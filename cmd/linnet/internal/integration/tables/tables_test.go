@@ -84,6 +84,7 @@ func TestSpreadsheets(t *testing.T) {
 		text          string
 		table         config.Table
 		want, warning string
+		err           string
 	}{
 		{text: "id|room\n7|attic\n", want: attic},
 		{text: "sep=;\nid;room\n7;attic\n", want: attic},
@@ -92,9 +93,12 @@ func TestSpreadsheets(t *testing.T) {
 		{text: ",,\n,id,room\n,7,attic\n", want: attic},
 		{text: "id;room\n7;attic\n8;a, b, c\n", want: attic},
 		{text: "id\n7\na|b\n", want: `{"id":7}`},
-		{text: "Device list,\n,\nid,room\n7,attic\n", want: attic, warning: "line 1 is treated as a title and line 3"},
-		{text: "Devices, 2026\n\nid;room\n7;attic\n", want: attic, warning: "title"},
-		{text: "Devices,today,\nid,room,floor\n7,attic,top\n", want: `{"Devices":7,"today":"attic"}`, warning: "delete any lines above the header row"},
+		{text: "Device list,\n,\nid,room\n7,attic\n", want: attic},
+		{text: "Device list,\nid,room\n7,attic\n", want: attic},
+		{text: "Devices, 2026\n\nid;room\n7;attic\n", want: attic},
+		{text: "Devices,today,\nid,room,floor\n7,attic,top\n", err: "could be in line 1 (Devices, today) or in line 2 (id, room, floor); set key"},
+		{text: "Devices,today,\nid,room,floor\n7,attic,top\n", table: config.Table{Key: "id"}, want: `{"id":7,"room":"attic","floor":"top"}`},
+		{text: "id,room\npump,attic\n", table: config.Table{Key: "attic"}, err: "unknown key column attic"},
 		{text: "id,room,\n7,attic,x\n", want: attic, warning: "column 3 has values but no name"},
 		{text: "id,\n7,30\n", want: `{"id":7}`, warning: "column 2 has values but no name"},
 		{text: "id,room,room\n7,cellar,attic\n", want: attic, warning: "columns 2 and 3 are both named room"},
@@ -108,24 +112,31 @@ func TestSpreadsheets(t *testing.T) {
 		{text: "id;limit\n7;1.234,5\n", want: limit("1234.5")},
 		{text: "id,limit\n7,\"-1,234.5\"\n", want: limit("-1234.5")},
 		{text: "id,limit\n7,192.168.100.200\n", want: limit(`"192.168.100.200"`)},
-		{text: "id;limit\n7;1.800\n8;30,5\n", want: limit("1800"), warning: "line 2, column limit: 1.800 is read as an integer"},
-		{text: "id;limit\n7;1,800\n8;30.5\n", want: limit("1800"), warning: "1,800 is read as an integer"},
-		{text: "id,limit\n7,\"1,800\"\n8,30.5\n", want: limit("1800"), warning: "1,800 is read as an integer"},
-		{text: "id;limit;a\n7;1.800;2,5\n", want: `{"id":7,"limit":1800,"a":2.5}`, warning: "1.800 is read as an integer"},
-		{text: "id;limit\n7;1.800\n8;900\n", want: limit("1.800"), warning: "1.800 is read as a decimal number, but"},
+		{text: "id,limit\n7,1.800\n8,1.5\n", want: limit("1.800")},
+		{text: "id;limit\n7;1.800\n8;30,5\n", want: limit("1800")},
+		{text: "id;limit\n7;1,800\n8;30.5\n", want: limit("1800")},
+		{text: "id,limit\n7,\"1,800\"\n8,30.5\n", want: limit("1800")},
 		{text: "id\tlimit\ta\n7\t1.800\t2.5\n", want: `{"id":7,"limit":1.800,"a":2.5}`},
-		{text: "id;limit;a\n7;1.800;2.5\n", want: `{"id":7,"limit":1.800,"a":2.5}`, warning: "1.800 is read as a decimal number, but"},
-		{text: "id,limit\n7,\"1,800\"\n", want: limit(`"1,800"`), warning: "is read as a string"},
-		{text: "id\tlimit\n7\t30,5\n", want: limit(`"30,5"`), warning: "set decimal_mark"},
-		{text: "id,limit\n7,\"1,2\"\n8,3\n", want: limit(`"1,2"`), warning: "1,2 is read as a string"},
-		{text: "id,limit,a\n7,1.800,\"2,5\"\n", want: `{"id":7,"limit":1.800,"a":"2,5"}`, warning: "1.800 is read as a decimal number, but"},
-		{text: "id\tlimit\n6\t30,5\n7\t1.800\n8\t2.5\n", want: limit("1.800"), warning: "1.800 is read as a decimal number, but"},
-		{text: "id;limit\n5;1\n6;n/a\n7;1.800\n", want: limit("1.800"), warning: "1.800 is read as a decimal number, but"},
+		{text: "id;limit;a;firmware\n7;1,800;2,5;1.2\n", want: `{"id":7,"limit":1.800,"a":2.5,"firmware":1.2}`},
+		{text: "id,limit\n7,\"1,2\"\n8,\"1,2,3\"\n", want: limit(`"1,2"`)},
+		{text: "id;limit;\n7;1;1.800\n", want: limit("1"), warning: "column 3 has values but no name"},
+		{text: "id;limit\n7;1.800\n8;900\n", err: "line 2: column limit: 1.800 could have a decimal mark or a thousands separator; set decimal_mark"},
+		{text: "id;limit;a\n7;1.800;2,5\n", err: "1.800 could have"},
+		{text: "id;limit;a\n7;1.800;2.5\n", err: "1.800 could have"},
+		{text: "id,limit\n7,\"1,800\"\n", err: "1,800 could have"},
+		{text: "id,limit,a\n7,1.800,\"2,5\"\n", err: "1.800 could have"},
+		{text: "id;limit\n6;30,5\n7;1.800\n8;2.5\n", err: "1.800 could have"},
+		{text: "id;limit\n5;1\n6;n/a\n7;1.800\n", err: "1.800 could have"},
+		{text: "id\tlimit\n7\t30,5\n", err: "30,5 could be a number or a string; set decimal_mark"},
+		{text: "id,limit\n7,\"1,2\"\n8,3\n", err: "1,2 could be a number or a string"},
+		{text: "id;limit\n7;1.234.567\n8;3\n", err: "1.234.567 could be a number or a string"},
+		{text: "id,limit\n7,\"1,2\"\n", table: config.Table{StringColumns: []string{"limit"}}, want: limit(`"1,2"`)},
+		{text: "id;limit\n7;30,5\n", table: config.Table{DecimalMark: "point"}, want: limit(`"30,5"`), warning: "30,5 is read as a string"},
 		{text: "id;limit\n7;1 800\n8;900\n", want: limit(`"1 800"`), warning: "other cells are numbers"},
 		{text: "id,limit\n7,#DIV/0!\n8,1\n9,2\n", want: limit(`"#DIV/0!"`), warning: "other cells are numbers"},
 		{text: "id,limit\n7,007\n8,100\n9,200\n", want: limit(`"007"`)},
 		{text: "id,limit\n7,1\n3.56938E+14,2\n", want: limit("1"), warning: "might have rounded it"},
-		{text: "id,firmware\n7,1.10\n", want: `{"id":7,"firmware":1.10}`, warning: "add the column to string_columns"},
+		{text: "id,firmware\n7,1.10\n", want: `{"id":7,"firmware":1.10}`},
 		{text: "id,limit\n7,1.10\n", table: config.Table{StringColumns: []string{"limit"}}, want: limit(`"1.10"`)},
 		{text: "id;limit\n7;1.800\n8;1.234.567\n", table: config.Table{DecimalMark: "comma"}, want: limit("1800")},
 		{text: "id;limit\n7;1.800\n", table: config.Table{DecimalMark: "point"}, want: limit("1.800")},
@@ -139,10 +150,35 @@ func TestSpreadsheets(t *testing.T) {
 		tt.table.File = filepath.Join(t.TempDir(), "table")
 		write(t, tt.table.File, tt.text)
 		got, err := readFile(&tt.table)
-		if err != nil {
+		if tt.err != "" {
+			if err == nil || !strings.Contains(err.Error(), tt.err) {
+				t.Errorf("%q: %v, want %s", tt.text, err, tt.err)
+			}
+		} else if err != nil {
 			t.Errorf("%q: %v", tt.text, err)
 		} else if warnings := strings.Join(got.warnings, "\n"); string(got.byKey["7"]) != tt.want || !strings.Contains(warnings, tt.warning) || tt.warning == "" && warnings != "" {
 			t.Errorf("%q\nhave %s %q\nwant %s %q", tt.text, got.byKey["7"], warnings, tt.want, tt.warning)
+		}
+	}
+}
+
+// Only the layout or the key can tell a title from a header in a table without numbers.
+func TestTitleAboveStrings(t *testing.T) {
+	t.Parallel()
+	const attic = `{"id":"pump","room":"attic"}`
+	for _, tt := range []struct{ text, key, want string }{
+		{"Devices\nid,room\npump,attic\n", "", attic},
+		{"Devices,\n,\nid,room\npump,attic\n", "", attic},
+		{"Devices,,\nid,room,floor\npump,attic,top\n", "", `{"id":"pump","room":"attic","floor":"top"}`},
+		{",room,floor\npump,attic,top\nfan,hall,top\n", "", `{"room":"attic","floor":"top"}`},
+		{"Devices,\nid,room\npump,attic\n", "", "could be in line 1 (Devices) or in line 2 (id, room); set key"},
+		{"Devices,\nid,room\npump,attic\n", "id", attic},
+		{"id,\npump,new\nfan,old\n", "id", `{"id":"pump"}`},
+	} {
+		got := newRows()
+		err := readCSV(got, []byte(tt.text), &config.Table{Key: tt.key})
+		if string(got.byKey["pump"]) != tt.want && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+			t.Errorf("%q: %s, %v; want %s", tt.text, got.byKey["pump"], err, tt.want)
 		}
 	}
 }
@@ -156,8 +192,7 @@ func TestSeparatorsAgree(t *testing.T) {
 			for _, body := range []string{large + small, small + large} {
 				got := newRows()
 				err := readCSV(got, []byte("id"+separator+"limit\n"+body), &config.Table{})
-				if err != nil || string(got.byKey["a"]) != `{"id":"a","limit":1800}` || string(got.byKey["b"]) != `{"id":"b","limit":30.5}` ||
-					len(got.warnings) != 1 || !strings.Contains(got.warnings[0], cells[0]+" is read as an integer") {
+				if err != nil || string(got.byKey["a"]) != `{"id":"a","limit":1800}` || string(got.byKey["b"]) != `{"id":"b","limit":30.5}` || got.warnings != nil {
 					t.Errorf("%q: %v, %s, %q", body, err, got.byKey, got.warnings)
 				}
 			}
@@ -180,7 +215,8 @@ func TestFilesThatAreNoTables(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, text, want string }{
 		{"list.yaml", "- id: a\n  room: attic\n", "YAML"},
-		{"comment.json", "// devices\n[{\"id\": 7}]", "invalid JSON: the file must start with"},
+		{"comment.json", "// devices\n[{\"id\": 7}]", "line 1: invalid JSON"},
+		{"number.json", "7", "expected a JSON object or list"},
 		{"book.xlsx", "PK\x03\x04\x00", "save the file as CSV"},
 		{"other.csv", "id,room\n", "string_columns: unknown column firmware; the columns are id, room"},
 	} {
@@ -196,7 +232,7 @@ func TestDescribe(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()
 	cfg.Tables = []config.Table{{Name: "devices", Key: "id", File: filepath.Join(t.TempDir(), "d.csv")}, {Name: "remote", Query: "SELECT 1"}}
-	write(t, cfg.Tables[0].File, "room;id;limit;\nattic;a;1.800;\nhall;b;30,5;\n")
+	write(t, cfg.Tables[0].File, "room;id;limit;\nattic;a;1.800;\nhall;b;30,5;x\n")
 	summaries, warnings := Describe(cfg)
 	if len(summaries) != 1 || summaries[0] != "table devices: 2 rows, key id, columns room, id, limit" ||
 		len(warnings) != 1 || !strings.HasPrefix(warnings[0], "tables[0].file: ") {
