@@ -52,20 +52,9 @@ func (w *AlarmWebhook) keys() Keys {
 
 // HasJSONBody reports whether requests are JSON, and not plain text.
 func (w *AlarmWebhook) HasJSONBody() bool {
-	_, isJSON := w.template()
-	return w.Body == "" || isJSON
-}
-
-// template returns the body. If that is JSON, it omits a byte order mark, and quotes that were meant for a shell.
-func (w *AlarmWebhook) template() (text string, isJSON bool) {
-	if strings.HasPrefix(strings.TrimSpace(w.Body), "{") {
-		return w.Body, true
-	}
-	bare := strings.Trim(w.Body, "\ufeff' \t\r\n")
-	if strings.IndexAny(bare, "{[") == 0 && json.Valid([]byte(bare)) { // "[${broker}] ${text}" is plain text
-		return bare, true
-	}
-	return w.Body, false
+	body := strings.TrimSpace(w.Body)
+	isList := strings.HasPrefix(body, "[") && json.Valid([]byte(body)) // "[${broker}] ${text}" is plain text
+	return w.Body == "" || strings.HasPrefix(body, "{") || isList
 }
 
 var jsonObjectStart = regexp.MustCompile(`\{\s*"[^"]*"\s*:`)
@@ -75,13 +64,12 @@ func (w *AlarmWebhook) Warnings() []string {
 	if w.HasJSONBody() || !jsonObjectStart.MatchString(w.Body) {
 		return nil
 	}
-	return []string{"alarms.webhook.body is not valid JSON, so it is sent as plain text; remove comments and anything else around the JSON"}
+	return []string{"alarms.webhook.body is not valid JSON, so it is sent as plain text; remove quotes, comments and anything else around the JSON"}
 }
 
 // FillBody replaces the template's placeholders. The caller escapes the values.
 func (w *AlarmWebhook) FillBody(text, title, broker string) string {
-	template, _ := w.template()
-	return strings.NewReplacer("${text}", text, "${title}", title, "${broker}", broker).Replace(template)
+	return strings.NewReplacer("${text}", text, "${title}", title, "${broker}", broker).Replace(w.Body)
 }
 
 func validAlarmBody(template string) error {

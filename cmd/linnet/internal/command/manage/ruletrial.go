@@ -74,10 +74,10 @@ func newTryRules(std cli.Streams, local TryRules) *cobra.Command {
 	flags.BoolVar(&t.steps, "steps", true, "show the value of each step")
 	ask := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		raw, err := hex.DecodeString(strings.NewReplacer("0x", "", " ", "").Replace(t.hex))
+		raw, err := hex.DecodeString(strings.TrimPrefix(t.hex, "0x")) // the results show payloads with this prefix
 		switch m.Base64 = base64.StdEncoding.EncodeToString(raw); {
 		case err != nil || t.hex != "" && m.Payload != "":
-			return cli.Usagef("rules try: --hex requires two hexadecimal digits per byte and cannot be used with --message")
+			return cli.Usagef("rules try: --hex requires two hexadecimal digits per byte, without spaces, and cannot be used with --message")
 		case m.Topic == "" && t.hex+m.Payload != "":
 			return cli.Usagef("rules try: a message requires --topic")
 		case t.listen > maxListen:

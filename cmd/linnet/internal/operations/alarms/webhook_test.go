@@ -141,8 +141,7 @@ func TestPastedTemplates(t *testing.T) {
 		template, want string
 		warnings       int
 	}{
-		{"'" + object + "'", `{"a": "\""}`, 0},
-		{"\ufeff" + object, `{"a": "\""}`, 0},
+		{"'" + object + "'", `'{"a": """}'`, 1},
 		{"[" + object + "]", `[{"a": "\""}]`, 0},
 		{"// x\n" + object, "// x\n" + `{"a": """}`, 1},
 		{"[${broker}]", `["]`, 0},
