@@ -17,6 +17,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/internal/browse"
@@ -239,7 +240,7 @@ var errLineTooLong = errors.New("the line is longer than 16 MiB; write one messa
 func (api *retainedAPI) importRetained(a huma.API, ctx huma.Context) {
 	r, w := humago.Unwrap(ctx)
 	control := http.NewResponseController(w)
-	lines := bufio.NewScanner(&deadlineReader{r.Body, control})
+	lines := bufio.NewScanner(textfile.NewReader(&deadlineReader{r.Body, control}))
 	lines.Buffer(nil, maximumLine)
 	x := newImporter(func(pk *packets.Publish) (err error) {
 		defer func() { // recoverPanic does not cover the goroutines of an import
@@ -254,11 +255,7 @@ func (api *retainedAPI) importRetained(a huma.API, ctx huma.Context) {
 		if len(bytes.TrimSpace(lines.Bytes())) == 0 {
 			continue
 		}
-		line := lines.Bytes()
-		if n == 1 {
-			line = bytes.TrimPrefix(line, []byte("\ufeff"))
-		}
-		x.add(n, line)
+		x.add(n, lines.Bytes())
 	}
 	x.tasks.Wait()
 	addAudit(ctx.Context(), slog.Int("stored", x.stored))

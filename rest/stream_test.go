@@ -14,6 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/text/encoding/unicode"
+
 	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
@@ -298,6 +300,19 @@ func TestLatencyInSeries(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRetainedImportFromPowerShell(t *testing.T) {
+	t.Parallel()
+	a := newTestAPI(t)
+	text, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(`{"topic":"küche","payload":"1"}` + "\r\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want[apitypes.ImportResult](a, 200, "POST", "/api/v1/retained/import", text, header("Content-Type", ndjson))
+	if _, ok := a.server.RetainedMessage("küche"); !ok {
+		t.Error("the message is not retained")
+	}
 }
 
 func TestRetainedExportedAndImported(t *testing.T) {

@@ -63,7 +63,7 @@ func readWhole(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return nil, textfile.About(fmt.Errorf("%s is a directory", path), path)
 	}
-	return textfile.ReadPEM(path) // the parser decodes it
+	return textfile.ReadUnchecked(path) // the parser decodes it
 }
 
 // readFirst does the initial load of a new Source.

@@ -18,7 +18,7 @@ import (
 
 // Certificates returns the certificates in a PEM file, none if it cannot be read.
 func Certificates(file string) []*x509.Certificate {
-	text, err := textfile.ReadPEM(file)
+	text, err := textfile.ReadUnchecked(file)
 	if err != nil {
 		return nil
 	}
@@ -27,7 +27,7 @@ func Certificates(file string) []*x509.Certificate {
 
 // Authorities returns the certificates in a PEM file, all of which must be valid.
 func Authorities(file string) (all []*x509.Certificate, err error) {
-	text, err := textfile.ReadPEM(file)
+	text, err := textfile.ReadUnchecked(file)
 	if err != nil {
 		return nil, fmt.Errorf("load CA certificates: %w", err)
 	}
@@ -137,8 +137,9 @@ func DER(text []byte, labels ...string) (all [][]byte) {
 	return all
 }
 
+// blocksIn accepts the line endings of RFC 7468, which include a CR alone.
 func blocksIn(text []byte) (all []*pem.Block) {
-	for block, rest := pem.Decode(textfile.PEM(text)); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(textfile.Lines(text)); block != nil; block, rest = pem.Decode(rest) {
 		all = append(all, block)
 	}
 	return all

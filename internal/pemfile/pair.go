@@ -16,27 +16,27 @@ import (
 // Pair loads a certificate chain and its key. An error names the cause and the fix. An expired certificate is
 // loaded: some clients accept it, and the others report the problem.
 func Pair(certFile, keyFile string) (tls.Certificate, error) {
-	chain, err := textfile.ReadPEM(certFile)
+	chain, err := textfile.ReadUnchecked(certFile)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("load certificate: %w", err)
 	}
-	key, err := textfile.ReadPEM(keyFile)
+	key, err := textfile.ReadUnchecked(keyFile)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("load private key: %w", err)
 	}
-	pair, err := tls.X509KeyPair(chain, key)
+	pair, err := PairIn(string(chain), string(key))
 	if err != nil {
-		err = textfile.About(fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, diagnose(chain, key, err)), certFile, keyFile)
+		err = textfile.About(fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, err), certFile, keyFile)
 	}
 	return pair, err
 }
 
 // PairIn is like Pair, for text that is not in files.
 func PairIn(chain, key string) (tls.Certificate, error) {
-	chainText, keyText := textfile.PEM([]byte(chain)), textfile.PEM([]byte(key))
-	pair, err := tls.X509KeyPair(chainText, keyText)
+	keyText := textfile.Lines([]byte(key))
+	pair, err := tls.X509KeyPair(textfile.Lines([]byte(chain)), keyText)
 	if err != nil {
-		err = diagnose(chainText, keyText, err)
+		err = diagnose([]byte(chain), keyText, err)
 	}
 	return pair, err
 }

@@ -1,14 +1,11 @@
-// Package textfile reads the text files that people write: configuration, users,
-// access rules, secrets, certificates. Editors save them with a byte order mark,
-// in UTF-16 or in a local code page, and with different line endings. An encoding
-// that the file declares is decoded; ambiguous text is refused with its line
-// number, because a misread name matches no client. It does not know what the
-// files mean.
+// Package textfile reads the text files that people write: configuration, users, access rules, secrets and
+// certificates. A file is UTF-8, or UTF-16 with a byte order mark, and may have any line endings. Other text
+// is refused with its line number, because a misread name matches no client. The package does not know what
+// the files mean.
 package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,7 +13,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -55,21 +51,11 @@ func Read(path string) ([]byte, error) {
 	return Decode(path, raw)
 }
 
-// ReadPEM returns the content of a PEM or DER file. Text between PEM blocks may
-// be in any encoding.
-func ReadPEM(path string) ([]byte, error) {
+// ReadUnchecked returns the content of a file as ToUTF8 does, for a file that need not be valid text: DER,
+// PEM with any encoding between its blocks, or a format whose parser checks it.
+func ReadUnchecked(path string) ([]byte, error) {
 	raw, err := readFile(path)
-	return PEM(raw), err
-}
-
-// PEM removes a byte order mark, and converts PEM text whose lines end with CR alone, which RFC 7468 allows but
-// encoding/pem does not. Other content, such as DER, is unchanged.
-func PEM(raw []byte) []byte {
-	text := StripBOM(raw)
-	if bytes.Contains(text, []byte("-----\r")) && !bytes.Contains(bytes.TrimSpace(text), []byte("\n")) {
-		return Lines(text)
-	}
-	return text
+	return ToUTF8(raw), err
 }
 
 // Decode converts raw to UTF-8 without a byte order mark, with "\n" line endings. An error is an *Error,
@@ -89,7 +75,7 @@ func Decode(name string, raw []byte) ([]byte, error) {
 // Lines is like Decode without validation, for a file whose comments may be in any encoding. The caller
 // checks the lines that matter.
 func Lines(raw []byte) []byte {
-	text := StripBOM(raw)
+	text := ToUTF8(raw)
 	if bytes.IndexByte(text, '\r') >= 0 {
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
@@ -97,41 +83,15 @@ func Lines(raw []byte) []byte {
 	return text
 }
 
-// Check returns an error with a suggested fix if a line is not valid UTF-8.
+// Check returns an error with the fix if a line is not valid UTF-8, or has a null byte.
 func Check(line []byte) error {
-	switch {
-	case bytes.IndexByte(line, 0) >= 0:
-		return errZeroByte
-	case !utf8.Valid(line):
-		return errCodePage
+	if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
+		return errNotText
 	}
 	return nil
 }
 
-var (
-	errZeroByte = errors.New("the file contains a null byte and may be UTF-16; save it as UTF-8")
-	errCodePage = errors.New(`this line is not UTF-8 and is probably Windows-1252 ("ANSI") or Latin-1; save the file as UTF-8`)
-)
-
-// StripBOM removes a byte order mark, and turns UTF-16 that has one into UTF-8.
-func StripBOM(raw []byte) []byte {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(raw, []byte("\xEF\xBB\xBF")):
-		return raw[3:]
-	case bytes.HasPrefix(raw, []byte("\xFF\xFE")):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(raw, []byte("\xFE\xFF")):
-		order = binary.BigEndian
-	default:
-		return raw
-	}
-	units := make([]uint16, 0, len(raw)/2)
-	for i := 2; i+1 < len(raw); i += 2 {
-		units = append(units, order.Uint16(raw[i:]))
-	}
-	return []byte(string(utf16.Decode(units)))
-}
+var errNotText = errors.New("this line is not UTF-8 text; save the file as UTF-8")
 
 // Excerpt returns the beginning, size and end of a string longer than limit bytes, and otherwise the text
 // itself, so that an error can name its subject without being as large.
@@ -149,30 +109,14 @@ func Excerpt(text string, limit int) string {
 	return fmt.Sprintf("%s ... (%d bytes) ... %s", text[:head], len(text), text[tail:])
 }
 
-// yamlCauses are the real errors behind misleading YAML parser messages.
-var yamlCauses = []struct{ message, cause string }{
-	{"unknown escape character", hintDoubleQuotes},
-	{"hexadecimal number", hintDoubleQuotes},
-	{"unexpected end of stream", "a quote is not closed"},
-	{"cannot start any token", "a value that starts with @, % or ` must be quoted"},
-	{"mapping values are not allowed", "either this line is indented more than the previous line, or a value that contains a colon and a space must be quoted"},
-	{"did not find expected '-' indicator", hintIndentation},
-	{"did not find expected key", hintIndentation},
-}
-
-const (
-	hintDoubleQuotes = "\\ is an escape character inside double quotes; use single quotes for values such as Windows paths"
-	hintIndentation  = "this line's indentation does not match the rest of its block"
-)
-
 // NoBreakSpaceHint explains an invisible character that comes with text copied from a web page.
 const NoBreakSpaceHint = "has a no-break space (U+00A0); replace it with an ordinary space"
 
 // noBreakSpaceInSyntax matches a no-break space in a line's indentation, or around its dash or its key's colon.
 var noBreakSpaceInSyntax = regexp.MustCompile(`^[ -]*(\w+:? *)?\x{a0}`)
 
-// WhyNotYAML returns a YAML parser's message about a line (1-based), or the real
-// cause if the message does not name it.
+// WhyNotYAML returns a YAML parser's message about a line (1-based), unless the cause is a character that an
+// editor does not show.
 func WhyNotYAML(text []byte, line int, message string) string {
 	n := 0
 	for l := range bytes.Lines(text) {
@@ -182,11 +126,6 @@ func WhyNotYAML(text []byte, line int, message string) string {
 		}
 		if indent := l[:len(l)-len(bytes.TrimLeft(l, " \t"))]; n == line && bytes.IndexByte(indent, '\t') >= 0 {
 			return "this line is indented with a tab; YAML requires spaces"
-		}
-	}
-	for _, c := range yamlCauses {
-		if strings.Contains(message, c.message) {
-			return c.cause
 		}
 	}
 	return message

@@ -1,12 +1,15 @@
 package textfile
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
 )
 
 func TestDecode(t *testing.T) {
@@ -20,8 +23,12 @@ func TestDecode(t *testing.T) {
 		{"UTF-16, little end first", "\xFF\xFE\xFC\x00\n\x00", "ü\n", ""},
 		{"UTF-16, big end first", "\xFE\xFF\x00\xFC\x00\n", "ü\n", ""},
 		{"UTF-16 with a pair", "\xFE\xFF\xD8\x3D\xDE\x00", "😀", ""},
-		{"UTF-16 without a mark", "a\x00\n\x00", "", "f:1: the file contains a null byte and may be UTF-16; save it as UTF-8"},
-		{"Windows-1252", "a\r\nj\xFCrgen\r\n", "", "f:2: this line is not UTF-8 and is probably Windows-1252"},
+		{"UTF-16 without a mark", "a\x00\n\x00", "", "f:1: this line is not UTF-8 text; save the file as UTF-8"},
+		{"UTF-16 with half a pair", "\xFE\xFF\x00\n\xD8\x3D\x00a", "", "f:2: this line is not UTF-8"},
+		{"UTF-16 that is cut off", "\xFF\xFEa\x00b", "", "f:1: this line is not UTF-8"},
+		{"Windows-1252 after a mark", "\xEF\xBB\xBFj\xFCrgen", "", "f:1: this line is not UTF-8"},
+		{"a replacement character", "\xEF\xBB\xBFa\ufffd", "a\ufffd", ""},
+		{"Windows-1252", "a\r\nj\xFCrgen\r\n", "", "f:2: this line is not UTF-8"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -31,6 +38,10 @@ func TestDecode(t *testing.T) {
 			}
 			if tt.wrong == "" && err != nil || tt.wrong != "" && (err == nil || !strings.HasPrefix(err.Error(), tt.wrong)) {
 				t.Errorf("error %v, want %q", err, tt.wrong)
+			}
+			streamed, err := io.ReadAll(NewReader(iotest.OneByteReader(strings.NewReader(tt.raw))))
+			if want := ToUTF8([]byte(tt.raw)); err != nil || !bytes.Equal(streamed, want) {
+				t.Errorf("as a stream: %q, %v; want %q", streamed, err, want)
 			}
 		})
 	}
@@ -46,7 +57,7 @@ func TestMissingFile(t *testing.T) {
 	if !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), filepath.Join(here, "missing")) {
 		t.Errorf("%v, want the full path", err)
 	}
-	if _, err = ReadPEM("~/missing"); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "~ is not expanded") {
+	if _, err = ReadUnchecked("~/missing"); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "~ is not expanded") {
 		t.Errorf("%v, want a word about ~", err)
 	}
 }

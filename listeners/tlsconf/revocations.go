@@ -18,7 +18,7 @@ type revocations map[string][]*revocationList
 
 // loadCRLs reads revocation lists and verifies their signatures.
 func loadCRLs(file string, authorities []*x509.Certificate, fromIntermediates bool) (revocations, error) {
-	text, err := textfile.ReadPEM(file)
+	text, err := textfile.ReadUnchecked(file)
 	if err != nil {
 		return nil, fmt.Errorf("load revocation list: %w", err)
 	}

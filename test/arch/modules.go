@@ -48,7 +48,7 @@ var modules = []struct{ root, users patterns }{
 	{"golang.org/x/sync", "hooks/auth/directory"},
 	{"golang.org/x/sys", "internal/wholefile hooks/storage/internal/space ~/command/winservice ~/serve ~/replication/cluster test/crash bench/fleet"},
 	{"golang.org/x/term", "~/base/cli ~/command/manage"},
-	{"golang.org/x/text", "~/identity/userapi"},
+	{"golang.org/x/text", "internal/textfile"},
 	{"google.golang.org/protobuf", "hooks/bridge/rocketmq hooks/otel/otlphttp hooks/sparkplug internal/payload"},
 }
 

@@ -24,11 +24,11 @@ func SetInFile(name string, raw []byte, changes []StoredChange) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	if bytes.ContainsAny(raw, "\x00"+oddLineEnds) {
+	text := textfile.Lines(raw)
+	if bytes.ContainsAny(text, oddLineEnds) {
 		return nil, errLayout
 	}
-	t := ListText{lineEnd: "\n", lines: linesOf(string(textfile.Lines(raw)))}
-	t.detectEncoding(raw)
+	t := ListText{lineEnd: lineEndOf(raw), lines: linesOf(string(text))}
 	for _, s := range changes {
 		if t.lines, err = s.putLines(t.lines); err != nil {
 			return nil, errLayout

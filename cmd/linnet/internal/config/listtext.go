@@ -21,7 +21,6 @@ type ListText struct {
 	list    List
 	name    string
 	lines   []string // without line endings
-	mark    string   // the byte order mark, if the file has one
 	lineEnd string
 	config  *Config
 
@@ -42,19 +41,13 @@ type EntryText struct {
 	from, to int // its lines, from 0
 }
 
-const byteOrderMark = "\ufeff"
-
 // ReadList takes the content of a file. An error says why the list cannot be changed.
 func ReadList(list List, name string, raw []byte) (*ListText, error) {
 	c, err := Parse(name, raw)
 	if err != nil {
 		return nil, err
 	}
-	if bytes.IndexByte(raw, 0) >= 0 {
-		return nil, fmt.Errorf("%s is encoded in UTF-16; save it as UTF-8", name)
-	}
-	t := &ListText{list: list, name: name, config: c, lineEnd: "\n"}
-	t.detectEncoding(raw)
+	t := &ListText{list: list, name: name, config: c, lineEnd: lineEndOf(raw)}
 	text := textfile.Lines(raw)
 	t.lines = linesOf(string(text))
 	var root yaml.Node
@@ -67,14 +60,12 @@ func ReadList(list List, name string, raw []byte) (*ListText, error) {
 	return t, nil
 }
 
-// detectEncoding makes Bytes use the byte order mark and the line endings of raw.
-func (t *ListText) detectEncoding(raw []byte) {
-	if bytes.HasPrefix(raw, []byte(byteOrderMark)) {
-		t.mark = byteOrderMark
+// lineEndOf returns the line ending that an edit of a file preserves.
+func lineEndOf(raw []byte) string {
+	if bytes.Contains(textfile.ToUTF8(raw), []byte("\r\n")) {
+		return "\r\n"
 	}
-	if bytes.Contains(raw, []byte("\r\n")) {
-		t.lineEnd = "\r\n"
-	}
+	return "\n"
 }
 
 // oddLineEnds end a line for the parser, but not for editors.
@@ -129,9 +120,9 @@ func (t *ListText) findEntries() bool {
 // Entries returns the entries, in the order of the file.
 func (t *ListText) Entries() []EntryText { return t.entries }
 
-// Bytes is the content of the file.
+// Bytes is the content of the file, in UTF-8.
 func (t *ListText) Bytes() []byte {
-	return []byte(t.mark + strings.Join(t.lines, t.lineEnd) + t.lineEnd)
+	return []byte(strings.Join(t.lines, t.lineEnd) + t.lineEnd)
 }
 
 // Add returns the text with one more entry at the end. Validation errors are Problems.
@@ -213,7 +204,7 @@ func (t *ListText) Switch(i int, on bool) (*ListText, error) {
 // next parses changed lines, in which some entries from i on were removed and some added. It
 // makes sure that nothing else changed meaning, as it could through an anchor.
 func (t *ListText) next(lines []string, i, removed, added int) (*ListText, error) {
-	changed := ListText{mark: t.mark, lineEnd: t.lineEnd, lines: lines}
+	changed := ListText{lineEnd: t.lineEnd, lines: lines}
 	next, err := ReadList(t.list, t.name, changed.Bytes())
 	if err != nil {
 		return nil, err

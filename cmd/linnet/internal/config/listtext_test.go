@@ -88,7 +88,8 @@ func TestRulesAreChangedLineByLine(t *testing.T) {
 		{"an indented file", " sys: {}\n", adding("name: n"), " sys: {}\n\n rules:\n   - name: n\n"},
 		{"an empty list", "rules: [] # none\nsys: {}\n", adding("name: n"), "rules: # none\n  - name: n\nsys: {}\n"},
 		{"the last one", "rules: # one\n- name: n\nsys: {}\n", removing(0), "rules: [] # one\nsys: {}\n"},
-		{"of Windows", "\ufeffrules:\r\n- name: a\r\n", adding("name: n\r\nwhen: x\n"), "\ufeffrules:\r\n- name: a\r\n- name: n\r\n  when: x\r\n"},
+		{"of Windows", "\ufeffrules:\r\n- name: a\r\n", adding("name: n\r\nwhen: x\n"), "rules:\r\n- name: a\r\n- name: n\r\n  when: x\r\n"},
+		{"UTF-16", "\xff\xfe#\x00\r\x00\n\x00", adding("name: n"), "#\r\n\r\nrules:\r\n  - name: n\r\n"},
 		{"with an alias", "rules:\n- {name: a, filters: &f [a]}\n- name: b\n  filters: *f\n", switching(1, false), "rules:\n- {name: a, filters: &f [a]}\n- name: b\n  enabled: false\n  filters: *f\n"},
 	} {
 		if have, err := edited(tt.file, tt.edit); err != nil || have != tt.want {
@@ -111,7 +112,6 @@ func TestRulesThatAreNotChanged(t *testing.T) {
 	}{
 		{"a list in brackets", "rules: [{name: a}]", adding("name: n"), "below it with a dash"},
 		{"a file in braces", "{sys: {}}", adding("name: n"), "below it with a dash"},
-		{"UTF-16", "\xff\xfe#\x00", adding("name: n"), "save it as UTF-8"},
 		{"no keys", "rules:\n- {}\n", switching(0, false), "the rule is empty"},
 		{"no rule", "", adding("# nothing"), "expected a single rule"},
 		{"two rules", "", adding("- name: a\n- name: b"), "expected a single rule"},

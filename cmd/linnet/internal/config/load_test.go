@@ -69,7 +69,7 @@ func TestMistakesInFiles(t *testing.T) {
 		{"an unknown alias", "sys: *s", []string{"f:1:6: invalid YAML: unknown anchor 's' referenced"}},
 		{"two documents", "sys: {interval: 1s}\n---\nsys: {interval: 1s}\n", []string{"f: multiple YAML documents are not supported; remove the --- separator"}},
 		{"UTF-16", "\xff\xfes\x00y\x00s\x00:\x00 \x001\x00", []string{"f:1:6: sys: unexpected single value; use a mapping with the keys interval"}},
-		{"Windows-1252", "# a\ndata_dir: K\xfcche\n", []string{`f:2: this line is not UTF-8 and is probably Windows-1252 ("ANSI") or Latin-1; save the file as UTF-8`}},
+		{"Windows-1252", "# a\ndata_dir: K\xfcche\n", []string{`f:2: this line is not UTF-8 text; save the file as UTF-8`}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

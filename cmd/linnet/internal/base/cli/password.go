@@ -22,7 +22,7 @@ func ReadPassword(std Streams, file string, isNew bool) ([]byte, error) {
 	}
 	in, ok := std.Terminal()
 	if !ok {
-		return firstLine(std.In, "standard input")
+		return firstLine(textfile.NewReader(std.In), "standard input")
 	}
 	if isNew {
 		return PromptNewPassword(std, in, prompt)
@@ -68,7 +68,7 @@ func firstLine(from io.Reader, name string) ([]byte, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read password from %s: %w", name, err)
 	}
-	line = bytes.TrimRight(textfile.StripBOM(line), "\r\n")
+	line = bytes.TrimRight(line, "\r\n")
 	if err := textfile.Check(line); err != nil {
 		return nil, fmt.Errorf("read password from %s: %w", name, err)
 	}

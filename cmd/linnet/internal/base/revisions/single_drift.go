@@ -32,7 +32,7 @@ func readAccessFiles(cfg *config.Config) (all []accessFile) {
 			f.content, f.err = textfile.Read(f.path)
 		case strings.HasSuffix(shared.Keys[0], ".acl_file"):
 			f.name = "access.acl_file"
-			f.content, f.err = textfile.ReadPEM(f.path)
+			f.content, f.err = textfile.ReadUnchecked(f.path)
 		default:
 			continue
 		}

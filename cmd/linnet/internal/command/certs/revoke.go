@@ -193,7 +193,7 @@ func (m *certMaker) revoke(matches func(*x509.Certificate) bool) ([]*x509.Certif
 // importCRL records the revocations in this CA's existing list, which another program may have written. It
 // returns the lists of other CAs in the same file, in PEM format.
 func (m *certMaker) importCRL(path string) (others []byte, err error) {
-	text, err := textfile.ReadPEM(path)
+	text, err := textfile.ReadUnchecked(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

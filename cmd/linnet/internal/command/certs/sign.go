@@ -98,7 +98,7 @@ func newSignCommand(std cli.Streams) *cobra.Command {
 }
 
 func (m *certMaker) signRequest(request string, template *x509.Certificate, out string) error {
-	text, err := textfile.ReadPEM(request)
+	text, err := textfile.ReadUnchecked(request)
 	if err != nil {
 		return fmt.Errorf("certs: %w", err)
 	}

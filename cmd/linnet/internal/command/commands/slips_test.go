@@ -229,18 +229,18 @@ var wrongFiles = []slip{
 
 	// YAML.
 	{"log:\n\tlevel: debug", "this line is indented with a tab"},
-	{"listeners:\n  - protocol: tcp\n   address: ':1'", "indentation does not match"},
+	{"listeners:\n  - protocol: tcp\n   address: ':1'", "did not find expected '-' indicator"},
 	{"listeners:\n- address: ':1'\nprotocol: tcp", "listeners: [{"},
 	{"listeners:\n  -address: ':1'", "add a space after the dash"},
 	{"listeners:\n  - address:':1'", "add a space after the colon"},
 	{"data_dir:data", "add a space after the colon"},
 	{"data_dir: a\ndata_dir: b", "already set on line 1"},
-	{`data_dir: "C:\linnet"`, "use single quotes"},
-	{`data_dir: "C:\Users\me"`, "use single quotes"},
-	{"data_dir: 'data", "a quote is not closed"},
+	{`data_dir: "C:\linnet"`, "unknown escape character"},
+	{`data_dir: "C:\Users\me"`, "hexadecimal number"},
+	{"data_dir: 'data", "unexpected end of stream"},
 	{"data_dir: \u201cdata\u201d", "typographic quotes"},
-	{"data_dir: @data", "must be quoted"},
-	{"data_dir: a: b", "must be quoted"},
+	{"data_dir: @data", "cannot start any token"},
+	{"data_dir: a: b", "mapping values are not allowed"},
 	{"[log]\nlevel = 'debug'", `lines such as "key: value"`},
 
 	// Values.

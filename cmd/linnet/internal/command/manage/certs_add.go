@@ -141,7 +141,7 @@ func (a *addCertificate) request(name string) (csr, key string, err error) {
 }
 
 func readRequest(file string) (der []byte, err error) {
-	text, err := textfile.ReadPEM(file)
+	text, err := textfile.ReadUnchecked(file)
 	if err == nil {
 		_, err = authority.RequestedKey(file, text)
 	}

@@ -180,7 +180,7 @@ func (a *addCertificate) readmitOne(ctx context.Context, api *apiClient, name st
 	}
 	request := apitypes.ReadmitRequest{Username: name, Serial: a.serial}
 	if a.cert != "" {
-		text, err := textfile.ReadPEM(a.cert)
+		text, err := textfile.ReadUnchecked(a.cert)
 		if err != nil {
 			return err
 		}

@@ -134,7 +134,7 @@ func listenerSettings(std cli.Streams, args []string, files map[string]*string) 
 		if *file == "" {
 			continue
 		}
-		text, err := textfile.ReadPEM(*file)
+		text, err := textfile.ReadUnchecked(*file)
 		if err != nil {
 			return nil, err
 		}

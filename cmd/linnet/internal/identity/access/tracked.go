@@ -36,7 +36,7 @@ func (a *policy) trackedFiles() (all []trackedFile) {
 	}
 	if a.aclFiles != nil {
 		for _, f := range a.aclFiles.all {
-			add(trackedFile{"access.acl_file", f.Name(), accessext.Of(f), textfile.ReadPEM, func() error { return reloadACL(f) }})
+			add(trackedFile{"access.acl_file", f.Name(), accessext.Of(f), textfile.ReadUnchecked, func() error { return reloadACL(f) }})
 		}
 	}
 	return all

@@ -12,7 +12,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/pemfile"
-	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 var errUnknownSerial = errors.New("the broker has no record of a certificate with this name and serial number; " +
@@ -60,7 +59,7 @@ func (s *Service) requestedCertificate(by caller, r *apitypes.ReadmitRequest) (c
 	if r.Serial != "" {
 		return s.recordedCertificate(by, r.Username, r.Serial)
 	}
-	chain := pemfile.CertificatesIn(textfile.StripBOM([]byte(r.Certificate)))
+	chain := pemfile.CertificatesIn([]byte(r.Certificate))
 	switch {
 	case len(chain) == 0:
 		return c, invalid("certificate", "expected a certificate in PEM")

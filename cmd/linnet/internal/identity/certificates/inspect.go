@@ -43,14 +43,14 @@ func Chains(l *config.Listener) (all []Chain) {
 		all = append(all, c)
 	}
 	addFile := func(key, file string) {
-		text, _ := textfile.ReadPEM(file)
+		text, _ := textfile.ReadUnchecked(file)
 		intermediates, _ := pemfile.AuthoritiesInAll(l.TLS.ChainFile, l.TLS.CADirectory)
 		add(Chain{Key: key, Source: file, dir: filepath.Dir(file), essential: len(pemfile.CertificatesIn(text))}, text, intermediates)
 	}
 	if l.TLS.UsesFiles() {
 		addFile("cert_file", l.TLS.CertFile)
 	} else {
-		add(Chain{Key: "cert_pem", Source: "cert_pem", essential: 1}, textfile.StripBOM([]byte(l.TLS.CertPEM)), nil)
+		add(Chain{Key: "cert_pem", Source: "cert_pem", essential: 1}, []byte(l.TLS.CertPEM), nil)
 	}
 	for i, other := range l.TLS.Others {
 		addFile(fmt.Sprintf("certificates[%d].cert_file", i), other.CertFile)

@@ -100,7 +100,7 @@ func parseRequest(payload []byte) (commands []*command) {
 		return fail(fmt.Sprintf("The request is larger than %d bytes; split it", maximumRequest))
 	}
 	var raw json.RawMessage // like Mosquitto, ignore what follows it, such as the terminator of a C string
-	if json.NewDecoder(bytes.NewReader(textfile.StripBOM(payload))).Decode(&raw) != nil || !utf8.Valid(raw) {
+	if json.NewDecoder(bytes.NewReader(textfile.ToUTF8(payload))).Decode(&raw) != nil || !utf8.Valid(raw) {
 		return fail("Payload not valid JSON")
 	}
 	elements, ok := parseObject(raw).array("commands")

@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/internal/passwdfile"
@@ -129,7 +127,7 @@ func (im *importer) read(file io.Reader, mediaType string) error {
 	} else if strings.HasPrefix(mediaType, passwdType) {
 		read = im.readPasswords
 	}
-	if err := read(bufio.NewReaderSize(transform.NewReader(file, unicode.BOMOverride(transform.Nop)), 64<<10)); err != nil {
+	if err := read(bufio.NewReaderSize(textfile.NewReader(file), 64<<10)); err != nil {
 		return fmt.Errorf("nothing was imported: %w", err)
 	}
 	return nil

@@ -54,6 +54,7 @@ func TestInvalidImport(t *testing.T) {
 			"username\rann\rann\r":                       `line 3: user \"ann\" appears more than once`,
 			"username\nann\nb,c":                         "line 3: column 2 has a value",
 			"username,disabled\nann":                     "line 2: the header has 2 columns",
+			"\xff\xfeu\x00\x00\xd8":                      "line 1: this line is not UTF-8",
 			"username\nann\nj\xfcrgen":                   "line 3: username: this line is not UTF-8",
 			"username,expires\nann,1/2/30":               "line 2: expires",
 			"username,rules\nann,a/#":                    "line 2: rules",

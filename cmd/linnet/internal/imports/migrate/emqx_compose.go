@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -14,6 +13,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 // isCompose reports whether a file is for Docker Compose.
@@ -60,7 +61,7 @@ func (im *emqxImporter) readCompose(f emqxFile, process map[string]string) (err 
 	if c.dir, err = filepath.Abs(filepath.Dir(f.name)); err != nil {
 		return err
 	}
-	dotEnv, _ := os.ReadFile(filepath.Join(c.dir, ".env")) // it is optional
+	dotEnv, _ := textfile.ReadUnchecked(filepath.Join(c.dir, ".env")) // it is optional
 	c.variables = parseEnvFile(dotEnv, c.expandWith)
 	maps.Copy(c.variables, process)
 
@@ -159,7 +160,7 @@ func (c *compose) environment(s *composeService) (map[string]string, error) {
 		if isLong {
 			file = long["path"]
 		}
-		text, err := os.ReadFile(c.hostPath(c.text(file)))
+		text, err := textfile.ReadUnchecked(c.hostPath(c.text(file)))
 		if err != nil && long["required"] != false {
 			return nil, fmt.Errorf("env_file: %w", err)
 		}

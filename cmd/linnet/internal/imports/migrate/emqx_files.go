@@ -164,7 +164,7 @@ func (im *emqxImporter) findDataDir(main emqxFile) {
 func (im *emqxImporter) filesIn(dir string, names ...string) (all []emqxFile, err error) {
 	for _, name := range names {
 		name = im.onHost(filepath.Join(dir, name))
-		text, err := textfile.ReadPEM(name)
+		text, err := textfile.ReadUnchecked(name)
 		if err == nil {
 			all = append(all, emqxFile{name, text})
 		} else if !errors.Is(err, fs.ErrNotExist) {

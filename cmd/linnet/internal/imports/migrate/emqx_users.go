@@ -3,10 +3,10 @@ package migrate
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/imports/migrate/hocon"
+	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 // EMQXDatabase is the content of EMQX's built-in database.
@@ -21,7 +21,7 @@ type EMQXDatabase struct {
 func ReadEMQXDatabase(names, environ []string) (*EMQXDatabase, error) {
 	var files []emqxFile
 	for _, name := range names {
-		text, err := os.ReadFile(name)
+		text, err := textfile.ReadUnchecked(name)
 		if err != nil {
 			return nil, err
 		}

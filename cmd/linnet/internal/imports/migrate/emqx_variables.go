@@ -80,7 +80,7 @@ func isEnvFile(f emqxFile) bool {
 // https://docs.docker.com/compose/how-tos/environment-variables/variable-interpolation/#env-file-syntax
 func parseEnvFile(text []byte, expand func(value string, earlier map[string]string) string) map[string]string {
 	all := map[string]string{}
-	for line := range strings.Lines(strings.TrimPrefix(string(text), "\ufeff")) {
+	for line := range strings.Lines(string(text)) {
 		found := assignment.FindStringSubmatch(strings.TrimSpace(line))
 		if found == nil {
 			continue

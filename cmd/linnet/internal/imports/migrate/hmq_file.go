@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 // hmqKeys are the keys of hmq's configuration file that are understood.
@@ -40,7 +39,7 @@ type hmqFile struct {
 // parseHMQ reads the text of an hmq file, in JSON. It is strict: an unknown key, a duplicate key and a value
 // of the wrong type are errors that name file, line and key.
 func parseHMQ(name string, text []byte) (h hmqFile, err error) {
-	f := &jsonFile{name: name, text: textfile.StripBOM(text)}
+	f := &jsonFile{name: name, text: text}
 	members, err := f.object(0, f.text, "", hmqKeys)
 	if err != nil {
 		return h, err

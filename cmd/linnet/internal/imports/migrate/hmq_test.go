@@ -43,7 +43,6 @@ func TestImportHMQ(t *testing.T) {
 		{"websocket without path", `{"wsPort": 1888, "host": "127.0.0.1"}`, []config.Listener{{ID: "websocket", Protocol: config.WebSocket, Address: "127.0.0.1:1888", Path: "/mqtt"}}, 0},
 		{"websocket over TLS", `{"wsPort": "1888", "wsTLS": true, ` + tls + `}`, []config.Listener{{ID: "websocket", Protocol: config.WebSockets, Address: "0.0.0.0:1888", Path: "/mqtt", TLS: pair}}, 0},
 		{"ACL off", `{"port": "1999", "acl": false, "aclConf": "acl.conf"}`, []config.Listener{{ID: "mqtt", Protocol: config.TCP, Address: "0.0.0.0:1999"}}, 0},
-		{"byte order mark", "\ufeff" + `{"port": "1999"}`, []config.Listener{{ID: "mqtt", Protocol: config.TCP, Address: "0.0.0.0:1999"}}, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -35,8 +35,9 @@ func Import(broker, name string, text []byte) (*config.Config, error) {
 	if read == nil {
 		return nil, UnknownBroker(broker)
 	}
-	text = textfile.Lines(text)
-	if broker != Mosquitto { // Mosquitto's comments may be in any encoding
+	if broker == Mosquitto {
+		text = textfile.Lines(text) // its comments may be in any encoding
+	} else {
 		var err error
 		if text, err = textfile.Decode(name, text); err != nil {
 			return nil, err

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
@@ -17,7 +18,7 @@ import (
 func ImportFiles(broker string, names []string, dir string) (_ *config.Config, err error) {
 	var files []emqxFile
 	for _, name := range names {
-		text, err := os.ReadFile(name)
+		text, err := textfile.ReadUnchecked(name)
 		if err != nil {
 			return nil, fmt.Errorf("read configuration: %w", err)
 		}

@@ -56,7 +56,7 @@ func readConfig(name string, environ []string) (string, []byte, error) {
 		return "", nil, nil
 	}
 	name = config.InstallationOf(environ).Path(name)
-	text, err := textfile.ReadPEM(name) // parse decodes it
+	text, err := textfile.ReadUnchecked(name) // parse decodes it
 	if err != nil {
 		return "", nil, fmt.Errorf("read configuration: %w", err)
 	}

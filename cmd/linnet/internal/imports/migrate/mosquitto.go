@@ -193,7 +193,7 @@ func (m *mosquittoFile) include(dir string) {
 		if filepath.Base(file) == ".conf" {
 			continue
 		}
-		text, err := textfile.ReadPEM(file)
+		text, err := textfile.ReadUnchecked(file)
 		if err != nil {
 			m.fail("include_dir", "%v", err)
 			continue

@@ -187,7 +187,7 @@ func (p *parser) include(depth int) (*Node, error) {
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(dir, name)
 		}
-		content, err := textfile.ReadPEM(name) // parse decodes it
+		content, err := textfile.ReadUnchecked(name) // parse decodes it
 		if err == nil {
 			return p.d.parse(name, content, depth+1)
 		}
