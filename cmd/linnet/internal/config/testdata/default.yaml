@@ -2066,10 +2066,11 @@ sparkplug: false
   # - name: ""
   #   # CSV file with column names in the first line, or JSON file. It is reloaded when it changes.
   #   file: ""
-  #   # Column used to look up rows. Default: the first column. Allowed: the name of a column.
+  #   # Column used to look up rows. It also identifies the header row below a title. Default: the first
+  #   # column. Allowed: the name of a column.
   #   key: ""
   #   # Decimal mark of numbers in a CSV file. The other mark is treated as the thousands separator. Default:
-  #   # detected from the cells. Allowed: point or comma.
+  #   # the mark that the file shows; an ambiguous number is an error. Allowed: point or comma.
   #   decimal_mark: ""
   #   # Columns of a CSV file whose cells stay strings even if they look like numbers, such as version 1.10.
   #   # Allowed: column names such as firmware.
