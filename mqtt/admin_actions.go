@@ -68,14 +68,9 @@ func (s *Server) deleteSessionOf(clientID string) (*session, error) {
 	if sess == nil {
 		return nil, ErrNoSession
 	}
-	if sess.peer.isConfigured() {
-		return nil, errSessionOfMember
-	}
 	s.deleteSession(sess, administrative(packets.ErrAdministrativeAction, "the session was deleted"))
 	return sess, nil
 }
-
-var errSessionOfMember = protocolErrorf(packets.ErrNotAuthorized, "the session belongs to another member; remove that member to delete it")
 
 // deleteSession ends a session and closes its connection with the given reason.
 func (s *Server) deleteSession(sess *session, reason error) {
@@ -122,7 +117,6 @@ func (s *Server) SubscribeClient(clientID string, subs []packets.Subscription, i
 	}
 	in.client.resume()
 	in.requestSharedIfJoined()
-	s.members.awaitAdvertised(nil)
 	return answer.Codes, nil
 }
 
@@ -161,8 +155,8 @@ func (s *Server) inboundFor(clientID string) (*inbound, error) {
 	if sess == nil {
 		return nil, ErrNoSession
 	}
-	if sess.peer != nil {
-		return nil, errSessionOfMember
+	if IsMemberQueue(clientID) {
+		return nil, errMemberQueue
 	}
 	sess.mu.Lock()
 	c := sess.observedClient()

@@ -53,8 +53,6 @@ type PurgeOptions struct {
 	Sent bool
 }
 
-var errMembersPurge = errors.New("mqtt: a member cannot purge a queue, because another member may have a copy of a message; delete the session instead")
-
 // PurgeQueue removes the messages of a client's session that match a topic filter ("" for all) and have not been sent. It
 // returns when that is on disk. The session keeps its subscriptions and its connection.
 //
@@ -63,8 +61,7 @@ var errMembersPurge = errors.New("mqtt: a member cannot purge a queue, because a
 // for any message from before a crash with a durability other than DurabilityFsync, a stop with a full store, or a
 // restore. If you replace the store with an older copy yourself, call storage.MarkRestored.
 //
-// After an error, some messages may have been removed; call it again. An unknown ClientID gives [ErrNoSession]. Members
-// refuse to purge.
+// After an error, some messages may have been removed; call it again. An unknown ClientID gives [ErrNoSession].
 func (s *Server) PurgeQueue(ctx context.Context, clientID, filter string) (PurgeResult, error) {
 	return s.purgeWith(ctx, &PurgeOptions{ClientID: clientID, Filter: filter}, s.purgeOne)
 }
@@ -83,9 +80,6 @@ func (s *Server) Purge(ctx context.Context, o PurgeOptions) (PurgeResult, error)
 func (s *Server) purgeWith(ctx context.Context, o *PurgeOptions, run func(context.Context, *PurgeOptions) (PurgeResult, error)) (PurgeResult, error) {
 	if err := validPurgeFilter(o.Filter); err != nil {
 		return PurgeResult{}, err
-	}
-	if s.isMember() {
-		return PurgeResult{}, errMembersPurge
 	}
 	result, err := run(ctx, o)
 	if err != nil {

@@ -35,7 +35,7 @@ type QueuePage struct {
 	Next string
 }
 
-var errInternalQueue = errors.New("mqtt: this is the queue of a bridge, rule, consumer group or member, not a client's session")
+var errInternalQueue = errors.New("mqtt: this is the queue of a bridge, rule or consumer group, not a client's session")
 
 // A cursor is a sequence number of the backlog or the window, or memoryCursor plus one of the in-memory queue.
 const memoryCursor = 1 << 63

@@ -127,7 +127,7 @@ func (s *Server) PublishTo(clientID string, pk *packets.Publish) error {
 		return fmt.Errorf("publish to %q: invalid QoS %d; use 0, 1 or 2", pk.Topic, pk.QoS)
 	}
 	sess := s.registry.find(clientID)
-	if sess == nil || sess.collector != nil || sess.peer != nil {
+	if sess == nil || sess.collector != nil {
 		return fmt.Errorf("publish to client %q: %w", clientID, ErrNoSession)
 	}
 	if t := sess.tenant(); t != nil && !t.ns.contains(pk.Topic) {
@@ -181,7 +181,7 @@ func (s *Server) SubscribeFunc(filter string, f func(pk *packets.Publish)) (stop
 // distinguishes subscriptions to the same filter, and subscribing again with the same filter and
 // id replaces the handler.
 //
-// Deprecated: Use [Server.SubscribeFunc], which needs no id.
+// [Server.SubscribeFunc] does the same without an id.
 func (s *Server) Subscribe(filter string, id int, handler InlineHandler) error {
 	return s.subscribeInline(inlineKey{filter: filter, id: id}, handler)
 }
@@ -206,7 +206,6 @@ func (s *Server) subscribeInline(key inlineKey, handler InlineHandler) error {
 		i.key = old.key
 	} else {
 		i.key = s.nextKey()
-		s.members.countFilter(filter, 1, 0)
 		s.stats.subscriptions.Add(1)
 	}
 	s.inlineSubs[key] = i
@@ -220,13 +219,10 @@ func (s *Server) subscribeInline(key inlineKey, handler InlineHandler) error {
 		handler(s.inline, i.sub, d.packet(s.clock.Now()).Clone())
 		return true
 	})
-	s.members.awaitAdvertised(nil)
 	return nil
 }
 
 // Unsubscribe removes a subscription created by Subscribe. Removing one that does not exist is not an error.
-//
-// Deprecated: Use the function that [Server.SubscribeFunc] returns.
 func (s *Server) Unsubscribe(filter string, id int) error {
 	s.unsubscribeInline(inlineKey{filter: filter, id: id})
 	return nil
@@ -239,7 +235,6 @@ func (s *Server) unsubscribeInline(key inlineKey) {
 		delete(s.inlineSubs, key)
 		s.index.Delete(key.filter, old.key)
 		s.stats.subscriptions.Add(-1)
-		s.members.countFilter(key.filter, -1, 0)
 	}
 }
 

@@ -81,9 +81,9 @@ func decodeTicket(b []byte) (t ticket, ok bool) {
 	return t, true
 }
 
-// keepsConnections reports whether the server is the leader of a cluster that is not a member.
+// keepsConnections reports whether the server is the leader of a cluster.
 func (s *Server) keepsConnections() bool {
-	return s.options.Lease != nil && s.options.Store != nil && s.options.Members == nil
+	return s.options.Lease != nil && s.options.Store != nil
 }
 
 // keepStream returns nil unless the client's connection is at another node.

@@ -330,7 +330,7 @@ func (in *inbound) park() bool {
 	c.recordPark(in.server.clock.Now())
 	p := in.server.parker.Load()
 	t, ok := c.transport.(socket.Parkable)
-	if !c.parkable || p.failed.Load() || !ok || len(in.buf) > 0 || in.auth != nil || in.acksNeedReader() {
+	if !c.parkable || p.failed.Load() || !ok || len(in.buf) > 0 || in.auth != nil {
 		return false
 	}
 	buffer.Release(in.buf)

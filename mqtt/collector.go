@@ -46,7 +46,7 @@ type CollectorOptions struct {
 	Filters []string
 	// Outcomes, if not 0, makes the collector receive what becomes of the QoS 1 and 2 messages that match Filters,
 	// instead of the messages themselves; see [Outcomes]. Choose may then run on any goroutine. Skip, Shortcut and
-	// TransientQoS0 do not apply. It cannot be combined with RejectPublish, or used by members.
+	// TransientQoS0 do not apply. It cannot be combined with RejectPublish.
 	Outcomes Outcomes
 	// Observers are the ClientIDs that do not count as receivers for Outcomes, such as that of a monitor. They have no
 	// outcomes, and a message that only they get has the reason "no_subscriber".
@@ -114,14 +114,6 @@ func (o CollectorOptions) withDefaults() (CollectorOptions, error) {
 	setDefault(&o.MaximumMessages, 1_000_000)
 	setDefault(&o.MaximumBytes, 1<<30)
 	return o, o.Check()
-}
-
-// checkCollector returns o with its defaults, or why this server cannot use it.
-func (s *Server) checkCollector(o CollectorOptions) (CollectorOptions, error) {
-	if o.Outcomes != 0 && s.isMember() {
-		return o, errors.New("outcomes are not available with members, because no member knows all receivers of a message")
-	}
-	return o.withDefaults()
 }
 
 // Collector is an internal durable consumer: a session owned by the program itself, for receiving messages
@@ -230,15 +222,15 @@ func (c *Collector) replaceOptions(o *CollectorOptions) bool {
 // resumes its queue from the Store and misses no message. If a stored collector has not been added by then,
 // its queue is kept but receives nothing new.
 func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, error) {
-	o, err := s.checkCollector(o)
+	o, err := o.withDefaults()
 	if err != nil {
 		return nil, fmt.Errorf("collector %q: %w", clientID, err)
 	}
 	if !strings.HasPrefix(clientID, CollectorPrefix) || !validIdentifier(clientID) {
 		return nil, fmt.Errorf("collector %q: the client ID must be a valid string that starts with %s", clientID, CollectorPrefix)
 	}
-	if strings.HasPrefix(clientID, MemberPrefix) {
-		return nil, fmt.Errorf("collector %q: client IDs that start with %s are reserved for members", clientID, MemberPrefix)
+	if IsMemberQueue(clientID) {
+		return nil, fmt.Errorf("collector %q: client IDs that start with %s are reserved", clientID, memberQueuePrefix)
 	}
 	c := s.collectors.claim(clientID, &o)
 	if c == nil {
@@ -350,7 +342,7 @@ func validIdentifier(clientID string) bool {
 
 // SetOptions replaces the filters, callbacks and queue limits. Messages that are already queued stay.
 func (c *Collector) SetOptions(o CollectorOptions) error {
-	o, err := c.server.checkCollector(o)
+	o, err := o.withDefaults()
 	if err != nil {
 		return fmt.Errorf("collector %q: %w", c.clientID, err)
 	}
@@ -539,10 +531,6 @@ func (c *Collector) retire() {
 		c.stop(administrative(packets.ErrAdministrativeAction, "the collector was removed"))
 	}
 	c.subscribe(sess)
-	if strings.HasPrefix(c.clientID, MemberPrefix) { // the server was a member before the restart
-		sess.forPeer().retireMember()
-		return
-	}
 	sess.mu.Lock()
 	err := sess.openQueueLocked()
 	pending, bytes := sess.queued()+int(sess.window.used)+sess.groupQueue().heldCount(), sess.queuedBytes()

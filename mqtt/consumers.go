@@ -55,11 +55,8 @@ import (
 // ConsumerGroupPrefix is the prefix of the ClientIDs of the sessions that hold the queues of consumer groups.
 const ConsumerGroupPrefix = CollectorPrefix + "consumers:"
 
-// Errors of AddConsumerGroup.
-var (
-	ErrConsumerGroupExists      = errors.New("a consumer group with this name and filter already exists")
-	ErrConsumerGroupWithMembers = errors.New("consumer groups are not available with members, because a group's queue is on one broker; use a single broker or a cluster")
-)
+// ErrConsumerGroupExists is returned by AddConsumerGroup for a group that is already declared.
+var ErrConsumerGroupExists = errors.New("a consumer group with this name and filter already exists")
 
 // ConsumerOrder specifies which messages of a consumer group are delivered in order.
 type ConsumerOrder byte
@@ -205,7 +202,7 @@ func (cs *consumerGroups) register(g *ConsumerGroup, key string) (started bool, 
 // resumes its queue from the Store and misses no message. The queue belongs to the tenant, name and filter together,
 // unless KeepQueue is set.
 //
-// The error may match ErrConsumerGroupExists, ErrConsumerGroupWithMembers or ErrNoTenant.
+// The error may match ErrConsumerGroupExists or ErrNoTenant.
 func (s *Server) AddConsumerGroup(name string, o ConsumerGroupOptions) (*ConsumerGroup, error) {
 	g, err := s.newConsumerGroup(name, o)
 	if err != nil {
@@ -225,9 +222,6 @@ func (s *Server) AddConsumerGroup(name string, o ConsumerGroupOptions) (*Consume
 func (s *Server) newConsumerGroup(name string, o ConsumerGroupOptions) (g *ConsumerGroup, err error) {
 	if err := o.Check(name); err != nil {
 		return nil, err
-	}
-	if s.members != nil {
-		return nil, ErrConsumerGroupWithMembers
 	}
 	g = &ConsumerGroup{server: s, name: name}
 	if o.Tenant != "" {

@@ -168,7 +168,7 @@ func (w *worker) take(r *router, m *heldMessage, qos byte) bool {
 	d.state = awaitAck
 	var slot *delivery
 	if b := s.backlog; b != nil { // it needs a sequence number, but is not stored here
-		d.seq = b.takeSeqs(1, 0)
+		d.seq = b.takeSeq()
 		b.finishCommit(d.seq)
 		b.advanceFrom()
 		slot, _ = s.enterWindow(d)

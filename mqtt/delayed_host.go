@@ -48,13 +48,6 @@ func (s *Server) tenantOfDelayed(m *delayed.Message) string {
 // runDelayed publishes due messages until the server starts to stop. It runs even if $delayed/ is disabled, for
 // the messages that were stored earlier.
 func (s *Server) runDelayed() {
-	if m := s.members; m != nil { // QoS 0 messages would not be queued for peers that are not linked yet
-		select {
-		case <-m.Ready():
-		case <-s.stopping:
-			return
-		}
-	}
 	s.delayed.Run(s.stopping, s.done)
 }
 
@@ -160,7 +153,7 @@ func (p *publisher) admitDue(to *route, pub *publication) error {
 	if pub.qos == 0 {
 		return nil
 	}
-	if err := s.openQueuesForDue(to); err != nil {
+	if err := to.openQueues(); err != nil {
 		return err
 	}
 	err := p.admitByPolicy(to, pub)
@@ -175,20 +168,7 @@ func (s *Server) needsStore(to *route, pub *publication) bool {
 	if pub.retain || to.collectors != nil || s.histories.Match(pub.topic) != nil || to.hasConsumerGroup(func(*groupQueue) bool { return true }) {
 		return true
 	}
-	return pub.qos > 0 && (s.members != nil || slices.ContainsFunc(to.receivers, func(rc receiver) bool {
+	return pub.qos > 0 && slices.ContainsFunc(to.receivers, func(rc receiver) bool {
 		return rc.group != nil || rc.session != nil && rc.qos > 0 && rc.session.backlog != nil
-	}))
-}
-
-// openQueuesForDue opens the queues of the route's receivers and of all peers. If one of those failed during
-// routing, the commit would be retried and the other receivers would get the message twice.
-func (s *Server) openQueuesForDue(to *route) error {
-	if s.members != nil {
-		for _, p := range *s.members.peers.Load() {
-			if p.session.openQueue() != nil {
-				return errQueueClosed
-			}
-		}
-	}
-	return to.openQueues()
+	})
 }

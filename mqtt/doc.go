@@ -103,7 +103,6 @@ package mqtt
 //	internal/delayed    delayed messages
 //	namespace.go        the topics of tenants and mount points
 //	tenant.go           tenants and their quotas
-//	member_link.go      links to other brokers that share the load
 //
 // Lock order: completer.working, Tenant.attaching, registryShard.mu, session.mu, then a leaf lock. Never lock two sessions at once.
 // Leaf locks do not nest, with two exceptions: a topics.Index is locked under retained.mu when a subscription

@@ -41,14 +41,8 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 		return
 	}
 	if err := s.openQueueLocked(); err != nil {
-		if !pub.arrived { // failing a message from a peer would close the link on every retry
-			r.begin().err = err
-		}
+		r.begin().err = err
 		s.discardUncounted(d, DropNotStored)
-		s.unlockFor(r)
-		return
-	}
-	if s.peer != nil && s.forPeer().sendPassThrough(pub, &d) || s.dedup != nil && s.dedup.skipAcked(&d) {
 		s.unlockFor(r)
 		return
 	}
@@ -74,9 +68,6 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 func (r *router) addReference(s *session, d *delivery) {
 	if s.server.repair.rollingBack.Load() {
 		s.server.repair.runRollbacks() // roll back first: a crash must not restore older deliveries, or d under an earlier sequence number
-	}
-	if s.peer != nil {
-		s.forPeer().storePassThrough()
 	}
 	s.saveIfOutdated()
 	s.saveIfRenumbered()
@@ -169,7 +160,7 @@ func (s *session) dropDurable(d delivery, reason DropReason) {
 // it as a duplicate. The PUBLISH is not resent, because after a crash the whole queue counts as possibly sent.
 func (s *session) releaseDropped(d *delivery, reason DropReason) bool {
 	b := s.backlog
-	if !b.sentEarlier(d) || s.ended || s.peer != nil || s.collector != nil || !s.resumeRelease(d.seq) {
+	if !b.sentEarlier(d) || s.ended || s.collector != nil || !s.resumeRelease(d.seq) {
 		return false
 	}
 	s.server.stats.restored.Add(1)
@@ -349,9 +340,6 @@ func (s *session) sendDurable(c *Client) bool {
 
 // deleteStored deletes a delivery that is no longer in flight from the store. s.mu is held.
 func (s *session) deleteStored(d *delivery) {
-	if s.peer != nil && s.forPeer().ackPassThrough(d.seq) {
-		return
-	}
 	if s.backlog != nil && d.qos > 0 {
 		s.dequeue(d.seq)
 	}

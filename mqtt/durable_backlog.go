@@ -137,8 +137,15 @@ func (b *backlog) addSpilledBytes(n int64) {
 
 // assign gives d its sequence number and returns the reference to store.
 func (b *backlog) assign(d *delivery) StoredReference {
-	b.assignSeq(d)
-	return b.reference(d, b.total)
+	d.seq = b.takeSeq()
+	b.total += uint64(d.msg.size())
+	ref := StoredReference{
+		Session: b.sessionID, Place: d.seq, Total: b.total, QoS: d.qos, Retain: d.retain, IDs: d.subscriptionIDs,
+	}
+	if d.group != nil {
+		ref.Share = d.group.entry.filter
+	}
+	return ref
 }
 
 // assignAhead is assign for a delivery that goes straight to the window, even if others wait.
@@ -154,23 +161,11 @@ func (b *backlog) assignAhead(d *delivery) StoredReference {
 	return ref
 }
 
-// assignSeq gives d the next sequence number.
-func (b *backlog) assignSeq(d *delivery) {
-	d.seq = b.next
+// takeSeq returns a new sequence number.
+func (b *backlog) takeSeq() uint64 {
 	b.next++
-	b.total += uint64(d.msg.size())
+	return b.next - 1
 }
-
-// takeSeqs returns the first of n new sequence numbers, for deliveries that add bytes to total.
-func (b *backlog) takeSeqs(n int, bytes int64) (first uint64) {
-	first = b.next
-	b.next += uint64(n)
-	b.total += uint64(bytes)
-	return first
-}
-
-// startAt sets the first sequence number of a backlog that has assigned none.
-func (b *backlog) startAt(seq uint64) { b.next, b.sent, b.stable, b.from = seq, seq, seq, seq }
 
 // skipToPacketID skips sequence numbers until the next one has the packet identifier id. The backlog is empty, and no
 // commit is pending.
@@ -207,17 +202,6 @@ func (b *backlog) rewind(seq uint64) { b.from, b.rewound = min(b.from, seq), tru
 func (b *backlog) subtractLoaded(size int64, total uint64) {
 	b.addSpilledBytes(-size)
 	b.fromTotal = max(b.fromTotal, min(total, b.total)) // no more can be left than was queued after the delivery
-}
-
-// reference returns the stored form of a delivery that has a sequence number.
-func (b *backlog) reference(d *delivery, total uint64) StoredReference {
-	ref := StoredReference{
-		Session: b.sessionID, Place: d.seq, Total: total, QoS: d.qos, Retain: d.retain, IDs: d.subscriptionIDs,
-	}
-	if d.group != nil {
-		ref.Share = d.group.entry.filter
-	}
-	return ref
 }
 
 // advanceFrom moves from past the newest delivery, unless some deliveries are spilled.

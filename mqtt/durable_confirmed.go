@@ -48,7 +48,7 @@ func (s *session) trackRecord(r *StoredSession) {
 // awaitSession is like await for changes to the record or the subscriptions of a session. It does not wait if the store
 // already has everything that matters after a crash.
 func (s *Server) awaitSession(sess *session, changes *storeChanges, d Durability) (waited bool, err error) {
-	if sess.backlog == nil || d == DurabilityNone || s.storesMergeState() {
+	if sess.backlog == nil || d == DurabilityNone {
 		return true, s.await(changes, d)
 	}
 	cf := &sess.backlog.confirmed

@@ -1,10 +1,6 @@
 package mqtt
 
-import (
-	"time"
-
-	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
-)
+import "time"
 
 // This file reads a backlog from the store: deliveries from before a restart, and those that were spilled.
 
@@ -189,11 +185,8 @@ func (s *Server) storedMessage(body *StoredBody) *Message {
 func (s *Server) readStored(m *Message, body *StoredBody) {
 	*m = Message{
 		Topic: body.Topic, Payload: body.Payload, QoS: body.QoS, Retain: body.Retain, Origin: body.Origin,
-		properties: body.Properties,
 	}
-	version, properties := linkproto.CutVersionID(m.properties)
-	m.properties = properties
-	m.setVersionID(version)
+	m.stamp, m.properties = cutMemberStamp(body.Properties)
 	if body.ExpiresAt != 0 {
 		m.expires = max(1, s.clock.Restored(body.ExpiresAt))
 	}

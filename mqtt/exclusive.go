@@ -205,7 +205,7 @@ func (s *Server) ExclusiveHolder(filter string) (clientID string, ok bool) {
 	return "", false
 }
 
-// restoreExclusive reserves the filter of a restored or merged subscription if it is exclusive. It fails if
+// restoreExclusive reserves the filter of a restored subscription if it is exclusive. It fails if
 // another session holds the filter.
 func (s *session) restoreExclusive(filter string) error {
 	if s.server.isExclusive(filter) && s.server.exclusives.claim(filter, &exclusiveClaim{session: s}) != nil {

@@ -104,7 +104,7 @@ func (s *Server) registerHook(hook any) error {
 // installHooks atomically replaces the hook set. s.mu is held.
 func (s *Server) installHooks(next *hookSet) {
 	next.generation = s.hooks.Load().generation + 1
-	next.selective = next.onlyFor != nil || s.collectors.any() || s.members != nil
+	next.selective = next.onlyFor != nil || s.collectors.any()
 	next.subsets = new(sync.Map)
 	s.hooks.Store(next)
 }

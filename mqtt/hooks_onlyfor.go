@@ -55,8 +55,6 @@ func (set *hookSet) selectFor(c *Client, chosen *atomic.Pointer[hookSet]) *hookS
 	found := make([]byte, 1+len(set.onlyFor))
 	if c.isCollector {
 		found[0] = 1
-	} else if c.isLink() {
-		found[0] = 2
 	}
 	wanted := found[1:]
 	for i, wants := range set.onlyFor {
@@ -72,8 +70,6 @@ func (set *hookSet) selectFor(c *Client, chosen *atomic.Pointer[hookSet]) *hookS
 		}
 		if c.isCollector {
 			some = some.forCollectors()
-		} else if c.isLink() {
-			some = some.forLinks()
 		}
 		mine, _ = set.subsets.LoadOrStore(string(found), some)
 	}

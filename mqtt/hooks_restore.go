@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -195,7 +194,7 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	if !from.DisconnectedAt.IsZero() {
 		since = min(since, s.clock.At(from.DisconnectedAt))
 	}
-	sess.disconnectedAt, sess.connectedAt = since, clock.Microseconds(s.clock.Wall(since))
+	sess.disconnectedAt = since
 	var will *delayedWill
 	if from.Will != nil {
 		delay := s.current.Load().willDelay(from.Will, false)
@@ -230,7 +229,7 @@ func (s *Server) loadSubscription(sess *session, from *StoredSubscription) {
 	sub := newSubscription(from.Subscription, from.QoS, nil)
 	sub.id = from.SubscriptionID
 	sub.newest = from.RetainedUntil
-	sub.prefix, sub.replay = s.prefixOf(sub.filter), newReplay(from.Replay)
+	sub.prefix, sub.replay = s.prefixOf(sub.filter), s.newReplay(from.Replay)
 	_ = sess.restoreExclusive(sub.filter) // if an older release granted it to several sessions, all keep it
 	sess.mu.Lock()
 	defer sess.unlock()

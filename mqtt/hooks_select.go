@@ -86,5 +86,5 @@ func (rc receiver) selectSubscriber(subs *Subscribers, topic string) receiver {
 	if !m.delivers(topic) {
 		return rc
 	}
-	return receiver{session: m.session, group: rc.group, qos: m.qos, retainAsPublished: m.retainAsPublished, subscriptionIDs: m.idsFor("")}
+	return receiver{session: m.session, group: rc.group, qos: m.qos, retainAsPublished: m.retainAsPublished, subscriptionIDs: m.ids()}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/socket"
-	"github.com/linnetmq/linnet/mqtt/internal/migration"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -18,18 +17,16 @@ import (
 // owned by the connection's goroutine.
 type inbound struct {
 	publisher
-	link              *link  // nil unless the connection is a link to a peer
 	buf               []byte // input that has been read but not yet handled
 	maximumPacketSize int    // in bytes
 	handle            func(*inbound, byte, []byte, []byte) error
 	feed              socket.Feeder // onData, bound once
 
-	aliases     inboundAliases
-	publish     packets.Publish // reused for every PUBLISH
-	topicBuf    []byte          // its full topic, see enterNamespace
-	ackBatch    []shortAck      // consecutive acknowledgements from the client, not yet handled
-	ackBuf      []byte          // encoded acknowledgements to the client, not yet queued
-	groupedAcks pendingAck      // PUBACKs that wait for an ack group and are not yet in acks; empty if its ackGroup is nil
+	aliases  inboundAliases
+	publish  packets.Publish // reused for every PUBLISH
+	topicBuf []byte          // its full topic, see enterNamespace
+	ackBatch []shortAck      // consecutive acknowledgements from the client, not yet handled
+	ackBuf   []byte          // encoded acknowledgements to the client, not yet queued
 	// reserved is the number of bytes that the large packet being handled has charged against the memory
 	// budget.
 	reserved int64
@@ -42,8 +39,7 @@ type inbound struct {
 	changingSubscriptions bool
 	// joinedShare reports whether the current SUBSCRIBE added a shared subscription.
 	joinedShare     bool
-	claimed         migration.Answers // what peers reported about the CONNECT's ClientID
-	acks            *ackQueue         // acknowledgements that wait for the store; nil until first needed
+	acks            *ackQueue // acknowledgements that wait for the store; nil until first needed
 	auth            *authExchange
 	ticket          *wakeTicket  // position among the connections that the parker woke, or nil
 	epoch           uint64       // Server.accessEpoch when the CONNECT arrived
@@ -102,10 +98,6 @@ func (in *inbound) serve() {
 		return
 	}
 	in.leaveLoop()
-	if to, ok := errors.AsType[*proxyError](err); ok {
-		in.proxy(to)
-		return
-	}
 	in.flush() // after a panic in the middle of a batch, receivers still need their output
 	in.releasePreConnect()
 	s.guard(func() { in.teardown(err) })
@@ -310,20 +302,16 @@ func (in *inbound) handleBatch(b []byte, silence time.Duration) (used int, err e
 	}
 	start := in.startTimingHooks()
 	used, err = in.handlePackets(b)
-	if in.link != nil {
-		in.link.finishRead(in)
-	}
 	in.handleAckBatch()
 	in.server.held.finishAcknowledged()
 	in.stopTimingHooks(start)
-	if in.wrote { // a link's messages can bypass the check in handlePackets
+	if in.wrote { // handleAckBatch may have written since the check in handlePackets
 		in.pauseAfterWrite(0)
 	}
 	if in.fedBacklog {
 		in.fedBacklog, in.resumeAt = false, max(in.resumeAt, in.server.clock.After(slowReading))
 	}
 	in.queueAcks()
-	in.sendAllBatches()
 	c.received.add(&in.traffic, in.now)
 	return used, err
 }

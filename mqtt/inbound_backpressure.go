@@ -97,7 +97,7 @@ func (in *inbound) pauseAfterWrite(size int) {
 	in.pauseUntil(in.server.pendingDone())
 }
 
-// chargeLightWrite counts a write, and reports whether the connection may continue. A link may, since it serves many clients.
+// chargeLightWrite counts a write, and reports whether the connection may continue.
 func (in *inbound) chargeLightWrite(size int) bool {
 	bucket, ok := in.client.Value(writeRateKey{}).(*ratelimit.Bucket)
 	if !ok {
@@ -105,7 +105,7 @@ func (in *inbound) chargeLightWrite(size int) bool {
 		in.client.SetValue(writeRateKey{}, bucket)
 	}
 	cost := float64(size + commitOverhead)
-	return in.client.isLink() || (cost <= lightWriter.Burst && bucket.Take(lightWriter, cost, time.Now()))
+	return cost <= lightWriter.Burst && bucket.Take(lightWriter, cost, time.Now())
 }
 
 // mustPauseBefore reports whether a PUBLISH that is retained or has QoS 1 or 2 waits before it is handled.

@@ -9,21 +9,20 @@ import (
 
 type clientIDReplacer = accessext.ClientIDReplacer[*Client]
 
-// replaceClientID lets a hook replace the ClientID. It returns a CONNECT with the resulting ID. pk keeps the original,
+// replaceClientID lets a hook replace the ClientID. pk keeps the original,
 // which determines whether the CONNACK names the ID [MQTT-3.2.2-16].
-func (set *hookSet) replaceClientID(c *Client, pk *packets.Connect) (*packets.Connect, error) {
+func (set *hookSet) replaceClientID(c *Client, pk *packets.Connect) error {
 	if set.clientIDReplacer == nil {
-		return pk, nil
+		return nil
 	}
 	id, err := set.clientIDReplacer.ReplaceClientID(c, pk)
 	switch {
 	case id == "" || err != nil:
-		return pk, err
+		return err
 	case strings.HasPrefix(id, CollectorPrefix):
-		return pk, protocolErrorf(packets.ErrClientIdentifierNotValid, "client IDs that start with %s are reserved for the server", CollectorPrefix)
+		return protocolErrorf(packets.ErrClientIdentifierNotValid, "client IDs that start with %s are reserved for the server", CollectorPrefix)
 	}
-	replaced := *pk
-	replaced.ClientID, c.clientID = id, id
+	c.clientID = id
 	c.hookCache.Store(nil)
-	return &replaced, nil
+	return nil
 }

@@ -3,7 +3,6 @@ package mqtt
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"strings"
 	"time"
 
@@ -26,9 +25,6 @@ func (in *inbound) handleFirst(first byte, body, _ []byte) error {
 	}
 	in.client.identify(pk)
 	err := in.connect(pk)
-	if to, ok := errors.AsType[*proxyError](err); ok {
-		return to
-	}
 	if err != nil {
 		err = in.refuseConnect(err)
 	}
@@ -116,13 +112,7 @@ func (in *inbound) connect(pk *packets.Connect) error {
 			c.identify(pk)
 		}
 	}
-	named, err := set.replaceClientID(c, pk)
-	if err != nil {
-		return err
-	}
-	claim, err := in.claimSession(named) // hooks may have changed the ClientID
-	defer in.releaseClaim(claim)
-	if err != nil {
+	if err := set.replaceClientID(c, pk); err != nil {
 		return err
 	}
 	for _, check := range set.onConnect {
@@ -255,7 +245,6 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte, resume
 		return err
 	}
 	s.takeOver(c, &a, until, &changes)
-	s.members.recordConflicts(c, &a, in.claimed, &changes)
 	if err := s.storeSession(c, &a, &changes); err != nil {
 		return err
 	}

@@ -259,7 +259,7 @@ func (in *inbound) parkInLoop() bool {
 	c.recordPark(now)
 	buffer.Release(in.buf)
 	in.buf, in.loop.turn = nil, nil
-	keep := state.turn == nil || state.awake || c.parksTooOften(now) || in.acksNeedReader()
+	keep := state.turn == nil || state.awake || c.parksTooOften(now)
 	if keep {
 		c.reader.Store(in)
 	} else {

@@ -13,7 +13,7 @@ func (in *inbound) handlePartial(first byte, body []byte, size int) error {
 	}
 	in.pauseBeforeLarge(first, body)
 	in.releaseMemory()
-	if !in.reserve(cap(in.buf)) || in.server.memory.tightFor(in.chargedTenant) && !in.client.resendsAll() {
+	if !in.reserve(cap(in.buf)) || in.server.memory.tightFor(in.chargedTenant) && !in.client.isCollector {
 		return protocolErrorf(packets.ErrQuotaExceeded, "not enough server memory for a packet of %d bytes", size)
 	}
 	return nil
@@ -55,7 +55,8 @@ func (in *inbound) reserveSubscriptions(filters int) error {
 }
 
 // reserve charges n more bytes against the memory budget until releaseMemory. It reports whether the client
-// may use them, because they fit or because it is exempt (see resendsAll).
+// may use them, because they fit or because it is a collector. Closing its connection would save no memory, since
+// everything in flight on it would be resent.
 func (in *inbound) reserve(n int) bool {
 	s := in.server
 	if s.current.Load().MemoryBudget == 0 {
@@ -65,12 +66,8 @@ func (in *inbound) reserve(n int) bool {
 		in.chargedTenant = in.client.tenant()
 	}
 	in.reserved += int64(n)
-	return s.memory.reserve(in.chargedTenant, int64(n), s.memory.limit()) || in.client.resendsAll()
+	return s.memory.reserve(in.chargedTenant, int64(n), s.memory.limit()) || in.client.isCollector
 }
-
-// resendsAll reports whether the client is a collector or a link. Closing such a connection to save memory
-// would not help, since everything in flight on it would be resent.
-func (c *Client) resendsAll() bool { return c.isCollector || c.isLink() }
 
 // releaseMemory undoes reserve.
 func (in *inbound) releaseMemory() {

@@ -14,16 +14,10 @@ func (in *inbound) handlePackets(b []byte) (used int, err error) {
 		if err := detectOtherProtocol(b); err != nil {
 			return 0, err
 		}
-	} else if o := in.server.current.Load(); o != in.options && in.link == nil {
+	} else if o := in.server.current.Load(); o != in.options {
 		in.options, in.maximumPacketSize = o, int(o.packetSize(in.client.listener))
 	}
 	for used < len(b) {
-		if in.link != nil {
-			if n := in.link.consumeUndecoded(in, b[used:]); n > 0 {
-				used += n
-				continue
-			}
-		}
 		first, n, size, err := packets.ScanHeader(b[used:])
 		if err != nil {
 			return used, err

@@ -49,12 +49,12 @@ func (s *session) requestDrain(r *router, d *delivery) {
 	}
 }
 
-// awaitDrain pauses the reader as requestDrain has asked. A link serves many clients, and a client's own queue needs its
-// acknowledgments, so neither waits.
+// awaitDrain pauses the reader as requestDrain has asked. It does not wait for its client's own queue, which
+// needs its acknowledgments.
 func (in *inbound) awaitDrain() {
 	q := in.draining
 	in.draining = nil
-	continues := !in.client.isLink() && q.session != in.session()
+	continues := q.session != in.session()
 	for continues && q.isDraining() {
 		ctx, cancel := context.WithTimeout(context.Background(), drainPollInterval)
 		continues = in.pauseUntil(ctx.Done())

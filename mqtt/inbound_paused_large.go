@@ -18,7 +18,7 @@ const (
 // pauseBeforeLarge is called with the part of a large packet's body that has arrived.
 func (in *inbound) pauseBeforeLarge(first byte, body []byte) {
 	s := in.server
-	isClientPublish := packets.Type(first>>4) == packets.TypePublish && in.session() != nil && !in.client.isLink()
+	isClientPublish := packets.Type(first>>4) == packets.TypePublish && in.session() != nil
 	isAnyPaused := s.storeLoad() == storeSaturated || s.pausedTopics.inUse.Load()
 	if !isClientPublish || !isAnyPaused {
 		return

@@ -27,7 +27,7 @@ func (in *inbound) subscribe(pk *packets.Subscribe) error {
 	if c.version == packets.V31 {
 		acceptAll(ack, pk)
 	}
-	if !in.awaitMembers(ack) || !in.checkLeaseOrStop() { // retained messages follow, and are stale if another server has taken over
+	if !in.checkLeaseOrStop() { // retained messages follow, and are stale if another server has taken over
 		return nil
 	}
 	in.reportPendingRetained(&pk.Properties, &ack.Properties)
@@ -39,9 +39,9 @@ func (in *inbound) subscribe(pk *packets.Subscribe) error {
 	return nil
 }
 
-// subscribesInMemory reports whether a SUBSCRIBE waits neither for the store nor for peers.
+// subscribesInMemory reports whether a SUBSCRIBE does not wait for the store.
 func (in *inbound) subscribesInMemory() bool {
-	return in.session().backlog == nil && in.server.members == nil
+	return in.session().backlog == nil
 }
 
 // requestSharedIfJoined requests the messages queued for offline subscribers of the shared subscriptions just
@@ -401,7 +401,6 @@ func (in *inbound) applyUnsubscribe(pk *packets.Unsubscribe, checker filterCheck
 		}
 		allowed.Filters = append(allowed.Filters, filter)
 	}
-	s.members.recordUnsubscribe(c.clientID, allowed.Filters, &changes)
 	if in.session().backlog != nil {
 		err = in.finishUnsubscribe(pk, ack, in.awaitStore(&changes))
 	}

@@ -19,8 +19,8 @@ type Message struct {
 	QoS byte
 	// Retain reports whether the publisher set the RETAIN flag.
 	Retain bool
-	// version is the message's versionID among members. It fits into the struct's padding.
-	version [6]byte
+	// stamp is set only for a message that a member has stored. It fits into the struct's padding.
+	stamp memberStamp
 	// Origin is the ClientID of the publisher, or "inline" for the embedding program.
 	Origin string
 

@@ -19,15 +19,10 @@ import (
 //	messagehistory.go          options, and appending in the publisher's commit
 //	messagehistory_query.go    reading and deleting from Go
 //	messagehistory_replay.go   subscriptions that get old messages, then live ones
-//	messagehistory_members.go  requests between members
-//	messagehistory_catchup.go  fetching missed messages from a peer
 
 const messagesNotebook = "messages"
 
-type (
-	seqTime    = history.Time
-	provenance = history.Provenance
-)
+type seqTime = history.Time
 
 // MessageHistory makes the server record the messages of some topics in its Store, in the publisher's commit.
 // Subscribers request them with the User Property "history" or with a filter that begins with $history/.
@@ -91,25 +86,19 @@ func validPlainFilter(filter string) error {
 	return topics.ValidFilter(filter)
 }
 
-// messageHistories holds the server's histories and the catch-up state for its peers.
+// messageHistories holds the server's histories.
 type messageHistories struct {
 	*history.Set
-	server *Server
 	// enabled is set once a history has been configured. It is never cleared, because subscriptions may use $history/.
-	enabled     atomic.Bool
-	whenEnabled chan struct{} // closed after enabled is set
-	links       historyLinks
-	refused     atomic.Int64 // see MessageHistoryStats
+	enabled atomic.Bool
+	refused atomic.Int64 // see MessageHistoryStats
 }
 
 func (hs *messageHistories) init(s *Server) {
-	hs.server, hs.whenEnabled = s, make(chan struct{})
-	hs.links.init(s)
 	hs.Set = history.New(history.Options{
 		Bucket: s.internalNotebook(messagesNotebook).bucket(), Clock: s.clock,
 		Flush: func() { _ = s.await(new(storeChanges), DurabilityOS) }, // a failed commit has finished too
 		Done:  s.done, ErrClosed: ErrServerClosed, ErrFull: ErrStoreFull, Log: s.log, AllowWarning: s.limitedWarnings.allows,
-		Member:        hs.links.name,
 		MaximumTopics: func() int { return s.current.Load().Capabilities.MaximumHistoryTopics },
 		MemoryBudget:  func() int64 { return s.current.Load().MemoryBudget },
 		CountUsage:    s.options.Tenants,
@@ -126,10 +115,7 @@ func (hs *messageHistories) configure(list []MessageHistory) (first bool) {
 		configs = append(configs, history.Config(h))
 	}
 	hs.Configure(configs)
-	if first = len(list) > 0 && !hs.enabled.Swap(true); first {
-		close(hs.whenEnabled)
-	}
-	return first
+	return len(list) > 0 && !hs.enabled.Swap(true)
 }
 
 // SetMessageHistories replaces Options.MessageHistories, for the messages that are published after it returns. A history
@@ -137,8 +123,7 @@ func (hs *messageHistories) configure(list []MessageHistory) (first bool) {
 func (s *Server) SetMessageHistories(list []MessageHistory) error {
 	s.currentMu.Lock()
 	defer s.currentMu.Unlock()
-	old := s.current.Load()
-	next := old.Options
+	next := s.current.Load().Options
 	next.MessageHistories = slices.Clone(list)
 	for i := range list {
 		next.MessageHistories[i].Filters = slices.Clone(list[i].Filters)
@@ -153,16 +138,14 @@ func (s *Server) SetMessageHistories(list []MessageHistory) error {
 	}
 	s.mu.Unlock()
 	s.index.Outdate()
-	s.histories.advertiseFilters(list, 1)
-	s.histories.advertiseFilters(old.MessageHistories, -1)
 	return nil
 }
 
 // appendToHistory adds the publication to its commit if a history records its topic, and returns its
 // receivers. Nothing may reject the message after this. A history subscription created before the message got
 // its seqTime expects it from the publisher, so such subscriptions are added if to predates them.
-func (p *publisher) appendToHistory(pub *publication, rt, to *route, from provenance) *route {
-	if !p.appendRecord(rt.history, pub, from) || rt.generation == p.server.index.Generation(rt.topic) {
+func (p *publisher) appendToHistory(pub *publication, rt, to *route) *route {
+	if !p.appendRecord(rt.history, pub) || rt.generation == p.server.index.Generation(rt.topic) {
 		return to
 	}
 	return to.withReplays(p.lookup(rt.topic))
@@ -170,7 +153,7 @@ func (p *publisher) appendToHistory(pub *publication, rt, to *route, from proven
 
 // appendRecord adds the publication's history record to its commit. h is the topic's history; if it is nil,
 // appendRecord does nothing and returns false.
-func (p *publisher) appendRecord(h *history.History, pub *publication, from provenance) bool {
+func (p *publisher) appendRecord(h *history.History, pub *publication) bool {
 	if h == nil {
 		return false
 	}
@@ -178,16 +161,13 @@ func (p *publisher) appendRecord(h *history.History, pub *publication, from prov
 	record := h.Append(buffer.Borrow(len(pub.payload)+len(pub.properties)+overhead), &history.Message{
 		Topic: pub.topic, Payload: pub.payload, Properties: pub.properties,
 		QoS: pub.qos, Retain: pub.retain, Publisher: pub.originID, Expires: pub.expires,
-	}, from)
+	})
 	pub.historyTime = record.At
-	entry := commitRecord{notebook: messagesNotebook, key: record.Key, size: int64(len(record.Key) + len(record.Value)), owner: h}
-	if p.client != nil && !p.client.isLink() {
-		entry.sender = p.client
-	}
+	entry := commitRecord{notebook: messagesNotebook, key: record.Key, size: int64(len(record.Key) + len(record.Value)), owner: h, sender: p.client}
 	p.putRecord(entry, record.Value)
 	buffer.Release(record.Value)
 	if pub.isSparkplug() {
-		pub.recordAppended(record.From)
+		pub.recordAppended(record.Published)
 	}
 	return true
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/linnetmq/linnet/internal/duration"
 	"github.com/linnetmq/linnet/mqtt/internal/history"
-	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 )
 
 // HistoryQuery selects messages from the message histories.
@@ -68,17 +67,12 @@ func parseAge(text string) (time.Duration, bool) {
 }
 
 // ReadMessageHistory calls f for the messages that match q and were recorded before the call, oldest first,
-// until f returns false. ACLs do not apply. f may keep the message and may be slow; it blocks nothing else. A
-// member first fetches the messages it has missed from its connected peers, unless they are unresponsive.
+// until f returns false. ACLs do not apply. f may keep the message and may be slow; it blocks nothing else.
 func (s *Server) ReadMessageHistory(ctx context.Context, q HistoryQuery, f func(*HistoryMessage) bool) error {
 	if err := validPlainFilter(q.Filter); err != nil {
 		return fmt.Errorf("read history of %.200q: %w", q.Filter, err)
 	}
-	err := s.prepare()
-	if err == nil {
-		err = s.histories.links.awaitCaughtUp(ctx, linkproto.PeerTimeout)
-	}
-	if err != nil {
+	if err := s.prepare(); err != nil {
 		return fmt.Errorf("read history of %q: %w", q.Filter, err)
 	}
 	start := s.histories.Latest()
@@ -115,37 +109,12 @@ func messageOf(e *history.Entry) Message {
 
 // DeleteMessageHistory deletes the messages on topics that match a filter from all histories. It returns the
 // number deleted, even after an error. Retained messages and messages queued for a session are not affected.
-//
-// The other members delete their copies too. If one is unreachable, the error matches ErrMemberAway; call
-// again once it is back.
 func (s *Server) DeleteMessageHistory(ctx context.Context, filter string) (deleted int64, err error) {
-	hs := &s.histories
 	if err = errors.Join(validPlainFilter(filter), s.prepare()); err == nil {
-		deleted, err = hs.deleteEverywhere(ctx, filter)
-	}
-	if err == nil && s.members != nil { // again: a member may have fetched from one that had not deleted yet
-		var fetched int64
-		fetched, err = hs.deleteEverywhere(ctx, filter)
-		deleted += fetched
+		deleted, err = s.histories.Delete(ctx, filter)
 	}
 	if err != nil {
 		return deleted, fmt.Errorf("delete history of %.200q: %w", filter, err)
 	}
 	return deleted, nil
-}
-
-// deleteEverywhere deletes locally, then on all peers.
-func (hs *messageHistories) deleteEverywhere(ctx context.Context, filter string) (deleted int64, err error) {
-	if deleted, err = hs.delete(ctx, filter); err != nil {
-		return deleted, err
-	}
-	return deleted, hs.links.deleteAtMembers(ctx, filter)
-}
-
-// delete deletes the matching messages on this member only.
-func (hs *messageHistories) delete(ctx context.Context, filter string) (deleted int64, err error) {
-	if err := hs.links.awaitFetched(ctx); err != nil {
-		return 0, err
-	}
-	return hs.Delete(ctx, filter)
 }

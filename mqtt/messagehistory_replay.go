@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/history"
-	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -29,9 +28,9 @@ type replay struct {
 	running atomic.Bool
 	after   atomic.Int64 // the position up to which everything has been queued
 
-	// See history.Reader. began is notBegun while this member catches up with its peers.
+	// See history.Reader.
 	last  int
-	began atomic.Int64
+	began seqTime
 
 	until     seqTime // the position up to which it must read
 	held      []positionedMessage
@@ -43,8 +42,6 @@ type replay struct {
 	reached   seqTime             // the position that page reaches
 	deletions int64               // the history's deletion count before page was read
 }
-
-const notBegun = -1
 
 // positionedMessage is a message with its position.
 type positionedMessage struct {
@@ -58,8 +55,8 @@ type StoredReplay struct {
 	Asked bool
 	// Running reports whether old messages remain to be delivered: those after After.
 	Running bool
-	// After and LastUntil are times in microseconds since 1970. LastUntil is the end of the old messages, or
-	// -1 if that is not known yet.
+	// After and LastUntil are times in microseconds since 1970. LastUntil is the end of the old messages. In a
+	// member's store it may be -1, which stands for the end of the history.
 	After int64
 	// Last, if not 0, limits the messages up to LastUntil to the last Last of each topic.
 	Last      int
@@ -71,16 +68,18 @@ func (r *replay) stored() StoredReplay {
 	if r == nil || !r.running.Load() {
 		return StoredReplay{Asked: r != nil}
 	}
-	return StoredReplay{Asked: true, Running: true, After: r.after.Load(), Last: r.last, LastUntil: r.began.Load()}
+	return StoredReplay{Asked: true, Running: true, After: r.after.Load(), Last: r.last, LastUntil: int64(r.began)}
 }
 
 // newReplay restores a replay. It returns nil if no history was requested.
-func newReplay(from StoredReplay) *replay {
+func (s *Server) newReplay(from StoredReplay) *replay {
 	if !from.Asked {
 		return nil
 	}
-	r := &replay{last: from.Last}
-	r.began.Store(from.LastUntil)
+	r := &replay{last: from.Last, began: seqTime(from.LastUntil)}
+	if r.began < 0 {
+		r.began = s.histories.Latest()
+	}
 	r.running.Store(from.Running)
 	r.after.Store(from.After)
 	return r
@@ -92,17 +91,9 @@ func (s *Server) newRequestedReplay(since string) (*replay, error) {
 	if err != nil {
 		return nil, err
 	}
-	hs := &s.histories
-	behind := hs.links.isBehind()
-	if behind {
-		hs.AdvanceTo(history.TimeOf(s.clock.WallNow())) // older messages are still being fetched
-	}
-	start := hs.Latest()
+	start := s.histories.Latest()
 	after := min(max(0, history.TimeOf(q.From)-1), start)
-	if behind {
-		start = notBegun
-	}
-	return newReplay(StoredReplay{Asked: true, Running: true, After: int64(after), Last: q.Last, LastUntil: int64(start)}), nil
+	return s.newReplay(StoredReplay{Asked: true, Running: true, After: int64(after), Last: q.Last, LastUntil: int64(start)}), nil
 }
 
 // inheritReplay ensures that a subscription that replaces old does not receive history a second time. The
@@ -125,7 +116,7 @@ func (s *session) startReplay(sub *subscription) {
 	if r.sub = sub; !isNew || !r.running.Load() {
 		return
 	}
-	hs.AdvanceTo(seqTime(max(r.after.Load(), r.began.Load()))) // they may date from before a restart
+	hs.AdvanceTo(max(seqTime(r.after.Load()), r.began)) // they may date from before a restart
 	r.until = hs.Latest()
 	if s.replays == nil {
 		s.replays = new(replayQueue)
@@ -224,8 +215,6 @@ func (s *session) advanceReplay(c *Client) bool {
 	switch {
 	case !r.running.Load() || !s.subscriptions.has(r.sub):
 		s.replays.pop()
-	case r.began.Load() == notBegun:
-		s.beginReplay(c, r)
 	case len(r.page) > 0:
 		batch := firstOf(r.page, s.replayBatch())
 		r.page = r.page[len(batch):]
@@ -246,8 +235,8 @@ func (s *session) advanceReplay(c *Client) bool {
 	return true
 }
 
-// firstOf returns the first n messages, or a few more so as not to split messages from several members that
-// share a position.
+// firstOf returns the first n messages, or a few more so as not to split messages that share a position, as they
+// can in a history that a member has written.
 func firstOf(page []positionedMessage, n int) []positionedMessage {
 	for n < len(page) && page[n].at == page[n-1].at {
 		n++
@@ -277,28 +266,11 @@ func (s *session) inBackground(r *replay, work func() (finish func(), err error)
 	})
 }
 
-// beginReplay starts the replay once this member has caught up with its peers. s.mu is held.
-func (s *session) beginReplay(c *Client, r *replay) {
-	hs := &s.server.histories
-	s.inBackground(r, func() (func(), error) {
-		switch err := hs.links.awaitCaughtUp(c.Context(), linkproto.PeerTimeout); {
-		case c.Ending():
-			return func() {}, nil
-		case err != nil:
-			return func() {}, err
-		}
-		return func() {
-			r.until = hs.Latest()
-			r.began.Store(int64(r.until))
-		}, nil
-	})
-}
-
 // readReplay fetches the next non-empty page. s.mu is held.
 func (s *session) readReplay(c *Client, r *replay, after seqTime) {
 	hs := &s.server.histories
 	if r.reader == nil {
-		r.reader = hs.NewReader(r.sub.plain(), seqTime(r.began.Load()))
+		r.reader = hs.NewReader(r.sub.plain(), r.began)
 		r.reader.LimitToLast(r.last, r.reader.StartedAt)
 	}
 	reader, until, filter := r.reader, r.until, r.sub.filter
@@ -356,7 +328,7 @@ func (s *session) queueReplayed(r *replay, messages []positionedMessage, before 
 		s.tally.matched++
 		d := delivery{msg: m, subscriptionIDs: ids, qos: replayQoS(m.QoS, sub.qos), retain: m.Retain && sub.retainAsPublished, receivedAt: rt.now}
 		if s.backlog == nil || d.qos == 0 {
-			s.enqueueLocked(d, queueLimits{messages: maximumLoaded + MaximumMembers, bytes: 1 << 40})
+			s.enqueueLocked(d, noLimits) // replayBatch bounds their number
 			continue
 		}
 		d.storeFirst = true // so that either all of them are sent or none

@@ -54,12 +54,12 @@ type NoteTx interface {
 }
 
 // Notebook returns the notebook with the given name, which is empty until something is written to it. The
-// server's internal notebooks are read-only: "delayed", "exclusive", "messages", "messages-from", "$tenants",
+// server's internal notebooks are read-only: "delayed", "exclusive", "messages", "$tenants",
 // "$workers", "$epoch", and those that begin with "members/".
 func (s *Server) Notebook(name string) *Notebook {
 	n := s.internalNotebook(name)
 	n.readOnly = strings.HasPrefix(name, "members/") || name == hookext.EpochNotebook ||
-		slices.Contains([]string{delayedNotebook, exclusiveNotebook, messagesNotebook, fetchedNotebook, tenantsNotebook, reservationsNotebook}, name)
+		slices.Contains([]string{delayedNotebook, exclusiveNotebook, messagesNotebook, tenantsNotebook, reservationsNotebook}, name)
 	return n
 }
 

@@ -346,7 +346,7 @@ func (c *Client) closeAndDrain(d time.Duration) {
 func (c *Client) checkUnreadReplies() error {
 	capabilities := &c.server.current.Load().Capabilities
 	limit := 2*int64(capabilities.MaximumClientWritesPending) + int64(capabilities.MaximumPacketSize)
-	if pending := c.out.pendingHint.Load(); pending > limit && !c.isLink() {
+	if pending := c.out.pendingHint.Load(); pending > limit {
 		return protocolErrorf(packets.ErrQuotaExceeded, "the client is not reading from its connection; %d bytes are pending", pending)
 	}
 	return nil

@@ -36,10 +36,8 @@ func (r *router) flushIfLarge(c *Client) {
 
 // flush writes the buffers of the touched receivers without blocking, and publishes the router's counters.
 func (r *router) flush() {
-	r.sendAllBatches()
-	r.closeAckGroup()
 	if len(r.touched) >= coalesceMinimum && !r.hasBorrowers { // another goroutine would have to copy borrowed payloads
-		r.server.coalescer.flush(r.server, r.touched, r.offloadsWrites())
+		r.server.coalescer.flush(r.server, r.touched)
 	} else {
 		flushEach(r.touched, r)
 	}
@@ -132,8 +130,8 @@ const (
 )
 
 // flush ensures that the clients' buffers are written, by the caller or by an active writer. It overwrites
-// the slice. An urgent caller starts a writer goroutine instead of writing itself.
-func (j *flushCoalescer) flush(s *Server, clients []*Client, urgent bool) {
+// the slice.
+func (j *flushCoalescer) flush(s *Server, clients []*Client) {
 	if j.full() {
 		flushEach(clients, nil)
 		return
@@ -145,7 +143,7 @@ func (j *flushCoalescer) flush(s *Server, clients []*Client, urgent bool) {
 			n++
 		}
 	}
-	if budget := j.add(clients[:n]); budget > 0 && (urgent || j.write(budget)) && !s.spawn(j.writeAll) {
+	if budget := j.add(clients[:n]); budget > 0 && j.write(budget) && !s.spawn(j.writeAll) {
 		j.writeAll() // the server is stopping, but the output must still be sent
 	}
 }

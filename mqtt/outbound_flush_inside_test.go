@@ -70,7 +70,7 @@ func TestFlushCoalescer(t *testing.T) {
 			}
 			j.list = append(j.list, others...)
 			clients, ends := listedClients(t, s, coalesceMinimum)
-			j.flush(s, append(clients, others...), false)
+			j.flush(s, append(clients, others...))
 			if tc.busy && !tc.full {
 				if len(j.list) != coalesceMinimum {
 					t.Fatalf("%d are listed", len(j.list))

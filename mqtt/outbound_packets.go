@@ -105,7 +105,7 @@ func (c *Client) appendBytes(t packets.Type, b []byte) error {
 		o.messages++
 		c.server.stats.sentPublish(c.shard, b[0]>>1, len(b))
 	} else {
-		c.server.stats.sent(c.shard, t, 1, len(b))
+		c.server.stats.sent(c.shard, t, len(b))
 	}
 	o.closed = t == packets.TypeDisconnect // nothing may follow a DISCONNECT [MQTT-3.14.4-1]
 	return nil

@@ -171,15 +171,13 @@ func (c *Client) appendPublish(out *outgoing, pub *publication) (ok bool) {
 	o.recordSampleLocked(out.sample)
 	if pub == nil {
 		o.mu.Unlock()
-		if !c.isLink() {
-			c.server.stats.sentPublish(c.shard, out.qos, size)
-		}
+		c.server.stats.sentPublish(c.shard, out.qos, size)
 		return true
 	}
 	r := pub.router
 	r.touchLocked(c)
 	o.mu.Unlock()
-	r.traffic.countOut(c, out.qos, size)
+	r.traffic.countOut(out.qos, size)
 	return true
 }
 

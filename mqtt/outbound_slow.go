@@ -22,7 +22,7 @@ func (c *Client) writeUntilSlow(l output, offset int) (int, error) {
 	for _, part := range l.parts() {
 		for offset < start+len(part) {
 			b := part[offset-start:]
-			if !c.inline { // links and collectors depend on the order
+			if !c.inline { // collectors depend on the order
 				if time.Duration(c.server.clock.Now()-began) >= socket.SlowAfter {
 					return offset, nil
 				}

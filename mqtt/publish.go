@@ -24,7 +24,6 @@ func (in *inbound) publishNow(pk *packets.Publish, frame []byte) error {
 	pub := publication{router: &in.router, from: in.client, packetID: pk.PacketID, sentQoS: pk.QoS}
 	pub.dup = pk.Dup                // with a fifth field, the compiler would build the literal elsewhere and copy it
 	pub.inReadBuffer = frame != nil // otherwise a hook may own the payload
-	pub.mayPassThrough = pk.QoS == 1
 	duplicate, err := in.validate(&pub, pk)
 	if duplicate || err != nil {
 		in.traffic.unchecked++
@@ -160,21 +159,16 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 		}
 	}
 	if pub.mayBeSparkplug() && pub.isSparkplug() {
-		pub.recordBirth(provenance{})
+		pub.recordBirth()
 	}
 	if p.server.histories.enabled.Load() && !pub.unrecorded {
-		to = p.appendToHistory(pub, rt, to, provenance{})
+		to = p.appendToHistory(pub, rt, to)
 	}
 	p.unroutedID = 0
 	if p.client.isCollector {
 		pub.dup = pub.dup || p.client.mayRepeat()
 	} else {
 		pub.mayRepublish = pub.sentQoS < 2
-	}
-	if p.server.members != nil && !isSystemTopic(pub.topic) {
-		if pub.toMembers = rt; pub.retain || pub.qos == 2 || pub.qos == 1 && p.server.members.coordinator.AssignsIDs() {
-			pub.assignVersionIDs()
-		}
 	}
 	if rt.watched == nil {
 		receivers = pub.route(to)
@@ -275,7 +269,7 @@ func (p *publisher) admit(to *route, pub *publication) error {
 
 // admitByPolicy rejects a message for a full queue whose policy is RejectPublish.
 func (p *publisher) admitByPolicy(to *route, pub *publication) error {
-	if p.server.current.Load().Capabilities.QueuePolicy == RejectPublish && (to.anyFull(pub.size(), pub.withinQuota) || p.server.members.anyFull(to, pub.size())) {
+	if p.server.current.Load().Capabilities.QueuePolicy == RejectPublish && to.anyFull(pub.size(), pub.withinQuota) {
 		return errReceiverFull()
 	}
 	if p.server.consumers.any.Load() {
@@ -332,7 +326,6 @@ func (rt *route) anyFull(size int64, withinQuota bool) bool {
 // notifyPublished calls the OnPublished and OnRouted hooks.
 func (p *publisher) notifyPublished(set *hookSet, pk *packets.Publish, receivers int, sampled bool) {
 	if set.onPublished != nil {
-		p.sendAllBatches() // what the hooks publish must not overtake this message on the way to a peer
 		start := p.startHookTimer(sampled)
 		for _, notify := range set.onPublished {
 			notify(p.client, pk)

@@ -13,14 +13,13 @@ import (
 
 // accept acknowledges a PUBLISH once its effects are stored: messages for
 // durable sessions, the retained message, and the packet identifier of QoS 2 if
-// the publisher's own session is durable. With members, it also waits for the peers that were sent the
-// message without storing it: its ack group (member_passthrough.go).
+// the publisher's own session is durable.
 func (in *inbound) accept(pub *publication, receivers int) {
 	if pub.sentQoS == 0 {
 		in.commitRemaining()
 		return
 	}
-	a := pendingAck{t: pub.ackType(), id: pub.packetID, ackGroup: pub.ackSlot.group, ackSlot: pub.ackSlot.number}
+	a := pendingAck{t: pub.ackType(), id: pub.packetID}
 	if receivers == 0 {
 		a.code = packets.CodeNoMatchingSubscribers
 	}
@@ -31,7 +30,6 @@ func (in *inbound) accept(pub *publication, receivers int) {
 	if in.hasChanges() {
 		if pub.durability != DurabilityNone {
 			in.deferAck(a)
-			in.awaitAckGroup(a.ackGroup)
 			in.commitOrHold(pub)
 			in.awaitRoom()
 			return
@@ -41,11 +39,7 @@ func (in *inbound) accept(pub *publication, receivers int) {
 			sess.markReceivedStored(pub.packetID)
 		}
 	}
-	if a.ackGroup == nil {
-		in.acknowledge(a)
-	} else {
-		in.acknowledgeAfterGroup(a)
-	}
+	in.acknowledge(a)
 }
 
 // ackType returns the type of the packet that acknowledges a QoS 1 or 2 PUBLISH.
@@ -120,9 +114,6 @@ func refusalReason(err error) DropReason {
 // acknowledgements for one batch are queued together.
 func (in *inbound) acknowledge(a pendingAck) {
 	c := in.client
-	if in.groupedAcks.ackGroup != nil {
-		in.queueGroupedAcks()
-	}
 	if in.queueBehind(a) {
 		return
 	}
@@ -143,12 +134,6 @@ func (in *inbound) acknowledge(a pendingAck) {
 
 // queueAcks moves the batched acknowledgements to the outbound buffer.
 func (in *inbound) queueAcks() {
-	if in.builders != nil {
-		in.sendUnawaited()
-	}
-	if in.groupedAcks.ackGroup != nil {
-		in.queueGroupedAcks()
-	}
 	if len(in.ackBuf) == 0 {
 		return
 	}
@@ -194,14 +179,13 @@ func (in *inbound) queueBehind(a pendingAck) bool {
 	if in.acks == nil || in.acks.isIdle() {
 		return false
 	}
-	in.sendUnawaited()
 	a.ready = true
 	return !in.checkLeaseOrStop() || in.acks.push(a)
 }
 
 // awaitRoom blocks the reader while too many acknowledgements are pending.
 func (in *inbound) awaitRoom() {
-	if in.acks == nil || in.acks.len() < maximumPendingAcks || in.client.isLink() { // a link is limited by its window, and must keep answering pings
+	if in.acks == nil || in.acks.len() < maximumPendingAcks {
 		return
 	}
 	for continues := true; continues && in.acks.len() >= maximumPendingAcks/2; {
@@ -209,18 +193,16 @@ func (in *inbound) awaitRoom() {
 	}
 }
 
-// ackQueue holds one client's acknowledgements that wait for the store or for peers, and those queued behind
+// ackQueue holds one client's acknowledgements that wait for the store, and those queued behind
 // them. They are sent in the order of the packets that they acknowledge [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 type ackQueue struct {
-	client    *Client
-	room      chan struct{} // capacity 1; signals that there may be room again
-	scheduled atomic.Bool   // the completer has been asked to resolve it, see poke
-	held      atomic.Bool   // its only entry waits for a commit in heldCommits, under whose lock this changes
+	client *Client
+	room   chan struct{} // capacity 1; signals that there may be room again
+	held   atomic.Bool   // its only entry waits for a commit in heldCommits, under whose lock this changes
 
 	mu      sync.Mutex
 	list    []pendingAck
 	head    int
-	more    int  // the sum of pendingAck.more
 	marked  int  // the entries before this index are ready
 	sending bool // a call to resolve is sending
 	closed  bool // a failure is closing the connection, so nothing more is acknowledged
@@ -231,15 +213,12 @@ type ackQueue struct {
 // pendingAck is a PUBACK, PUBREC or PUBCOMP.
 type pendingAck struct {
 	t         packets.Type
-	ready     bool // it waits only for its ack group and for earlier entries
+	ready     bool // it waits only for earlier entries
 	duplicate bool // a PUBREC for a retransmission whose original may not be stored yet
 	code      packets.Code
 	id        uint16
-	ackSlot   uint8     // index in its ack group
-	more      uint8     // number of PUBACKs that follow, with consecutive identifiers and slots
-	reason    string    // the Reason String for a rejected PUBLISH, or empty
-	failure   error     // the commit's error, nil on success
-	ackGroup  *ackGroup // nil if it waits for no peer
+	reason    string // the Reason String for a rejected PUBLISH, or empty
+	failure   error  // the commit's error, nil on success
 }
 
 // maximumPendingAcks limits the acknowledgements of one publisher that wait for the store. At the limit, its
@@ -254,17 +233,17 @@ func (q *ackQueue) push(a pendingAck) (ok bool) {
 	if a.ready && q.closed {
 		return true // the client will resend the packet, after the one that failed
 	}
-	if a.ready && a.ackGroup == nil && q.head == len(q.list) && !q.sending {
+	if a.ready && q.head == len(q.list) && !q.sending {
 		return false
 	}
-	q.list, q.more = append(q.list, a), q.more+int(a.more)
+	q.list = append(q.list, a)
 	return true
 }
 
 func (q *ackQueue) len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.list) - q.head + q.more
+	return len(q.list) - q.head
 }
 
 // isIdle reports whether the queue can be bypassed: it is empty, nothing is being sent, and no failure is
@@ -280,9 +259,7 @@ func (q *ackQueue) isIdleLocked() bool { return q.head == len(q.list) && !q.send
 // resolve marks the next n waiting acknowledgements as ready, with the commit's result, and sends all that
 // can be sent. Commits complete in the order of their acknowledgements, on one goroutine. No lock is held
 // while sending, since hooks may observe the packets.
-//
-// Link readers also call it, when ack groups complete. If another call is already sending, that call sends
-// the new entries too. Every caller must flush the client.
+// The caller must flush the client.
 func (q *ackQueue) resolve(n int, err error) {
 	for taken, over := q.take(n, err); len(taken) > 0; taken, over = q.takeMore() {
 		for i := range taken {
@@ -295,8 +272,8 @@ func (q *ackQueue) resolve(n int, err error) {
 	signal(q.room)
 }
 
-// take marks the next n waiting entries as ready, and returns those that can be sent, unless another call is
-// sending. Nothing can overtake them until takeMore returns none.
+// take marks the next n waiting entries as ready, and returns those that can be sent. Nothing can
+// overtake them until takeMore returns none.
 func (q *ackQueue) take(n int, err error) (taken []pendingAck, over bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -305,9 +282,6 @@ func (q *ackQueue) take(n int, err error) (taken []pendingAck, over bool) {
 			a.ready, a.failure = true, err
 			n--
 		}
-	}
-	if q.sending {
-		return nil, q.closed
 	}
 	return q.takeLocked(), q.closed
 }
@@ -321,13 +295,8 @@ func (q *ackQueue) takeMore() (taken []pendingAck, over bool) {
 
 // takeLocked removes the entries that can be sent. q.mu is held.
 func (q *ackQueue) takeLocked() []pendingAck {
-	for q.taken = q.taken[:0]; q.head < len(q.list); q.head++ {
-		a := &q.list[q.head]
-		if !a.ready || !a.ackGroup.isComplete() {
-			break
-		}
-		q.taken, q.more = a.ackGroup.appendOutcome(q.taken, *a), q.more-int(a.more)
-		a.ackGroup = nil
+	for q.taken = q.taken[:0]; q.head < len(q.list) && q.list[q.head].ready; q.head++ {
+		q.taken = append(q.taken, q.list[q.head])
 	}
 	q.sending = len(q.taken) > 0
 	if q.head == len(q.list) {
@@ -362,7 +331,7 @@ func (c *Client) sendDeferredAck(a *pendingAck, over bool) (ends bool) {
 		if a.t == packets.TypePubcomp && c.Resumed() { // the last leader may have handled the PUBREL too
 			a.code = packets.CodeSuccess
 		}
-		c.appendAcks(a.t, a.id, 1+int(a.more), a.code, a.reason)
+		c.appendAck(a.t, a.id, a.code, a.reason)
 		return false
 	}
 	if c.server.options.storeLost() != nil { // the client will resend to the server that takes over the store
@@ -374,7 +343,7 @@ func (c *Client) sendDeferredAck(a *pendingAck, over bool) (ends bool) {
 		c.server.log.Warn("packet not acknowledged: cannot write to store",
 			"client_id", c.clientID, "packet", a.t, "err", cmp.Or(a.failure, reason))
 	}
-	if c.version != packets.V5 || c.isLink() || a.t == packets.TypePubcomp || a.duplicate || a.t == packets.TypePubrec && unknownOutcome(a.failure) {
+	if c.version != packets.V5 || a.t == packets.TypePubcomp || a.duplicate || a.t == packets.TypePubrec && unknownOutcome(a.failure) {
 		c.server.spawn(func() { c.stop(reason) })
 		return true
 	}
@@ -385,25 +354,15 @@ func (c *Client) sendDeferredAck(a *pendingAck, over bool) (ends bool) {
 // appendAck queues a PUBACK, PUBREC, PUBREL or PUBCOMP, which the next flush sends. The
 // reason is a Reason String, or empty.
 func (c *Client) appendAck(t packets.Type, id uint16, code packets.Code, reason string) {
-	c.appendAcks(t, id, 1, code, reason)
-}
-
-// appendAcks queues acknowledgements for n consecutive packet identifiers.
-func (c *Client) appendAcks(t packets.Type, id uint16, n int, code packets.Code, reason string) {
 	if reason != "" || c.hooks().wantsSent() {
-		for i := range uint16(n) {
-			c.appendFullAck(t, id+i, code, reason)
-		}
+		c.appendFullAck(t, id, code, reason)
 		return
 	}
 	o := &c.out
 	o.mu.Lock()
 	if !o.closed {
-		buf := o.growLocked(8 * n)
-		for i := range uint16(n) {
-			buf = packets.AppendAck(buf, t, c.version, id+i, code)
-		}
-		c.server.stats.sent(c.shard, t, n, len(buf)-len(o.buf))
+		buf := packets.AppendAck(o.growLocked(8), t, c.version, id, code)
+		c.server.stats.sent(c.shard, t, len(buf)-len(o.buf))
 		o.setBufferLocked(buf)
 	}
 	o.mu.Unlock()

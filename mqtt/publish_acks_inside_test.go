@@ -106,28 +106,3 @@ func TestRefusalBehindOthersIsCountedOnce(t *testing.T) {
 		t.Errorf("sent % x, want % x", c.out.buf, want)
 	}
 }
-
-// The completer and the readers of links resolve one queue.
-func TestSecondResolveLeavesTheSendingToTheFirst(t *testing.T) {
-	t.Parallel()
-	s := New(nil)
-	defer s.Close()
-	c := s.newClient(nil, "l")
-	q := &ackQueue{client: c, room: make(chan struct{}, 1)}
-	second := true
-	if err := s.AddHook(duringSent(func() {
-		if second {
-			second = false
-			q.resolve(1, nil)
-		}
-	}), nil); err != nil {
-		t.Fatal(err)
-	}
-	for id := uint16(1); id <= 3; id++ {
-		q.push(pendingAck{t: packets.TypePuback, id: id})
-	}
-	q.resolve(2, nil)
-	if want := []byte{0x40, 2, 0, 1, 0x40, 2, 0, 2, 0x40, 2, 0, 3}; !bytes.Equal(c.out.buf, want) || !q.isIdle() {
-		t.Errorf("sent % x, want % x", c.out.buf, want)
-	}
-}

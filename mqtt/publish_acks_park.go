@@ -12,11 +12,6 @@ func newAckQueue(c *Client) *ackQueue {
 	return q
 }
 
-// acksNeedReader reports whether pending acknowledgments must stay with the reader.
-func (in *inbound) acksNeedReader() bool {
-	return in.server.usesAckGroups() && in.acks != nil && !in.acks.isIdle()
-}
-
 // parkAcks leaves the pending acknowledgments with the client.
 func (in *inbound) parkAcks() {
 	q := in.acks

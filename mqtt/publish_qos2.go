@@ -20,8 +20,7 @@ func (in *inbound) receive(pub *publication, pk *packets.Publish) (duplicate boo
 	}
 	sess.mu.Lock()
 	_, duplicate = sess.qos2.received[pk.PacketID]
-	duplicate = duplicate && (pk.Dup || sess.peer == nil) // without DUP, a peer has dropped the earlier message with this identifier
-	full := !duplicate && sess.peer == nil && in.client.version == packets.V5 && len(sess.qos2.received) >= int(in.server.current.Load().Capabilities.ReceiveMaximum)
+	full := !duplicate && in.client.version == packets.V5 && len(sess.qos2.received) >= int(in.server.current.Load().Capabilities.ReceiveMaximum)
 	if !duplicate && !full {
 		in.unroutedID = pk.PacketID
 		if earlier := sess.qos2.begin(pk.PacketID, content, pk.Dup); earlier != nil {

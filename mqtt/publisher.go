@@ -14,8 +14,7 @@ type publisher struct {
 	isWill     bool
 }
 
-// newPublisher returns a publisher for c. The caller must call finish. A caller that only appends to histories
-// passes nil, and commits the records itself.
+// newPublisher returns a publisher for c. The caller must call finish.
 func (s *Server) newPublisher(c *Client) *publisher {
 	return &publisher{router: router{server: s, now: s.clock.Now()}, client: c}
 }

@@ -136,14 +136,6 @@ func (pub *publication) getsReasonCode() bool {
 //
 // The change is committed to the store; changes, if not nil, receives the result.
 func (r *retained) set(m *Message, changes *storeChanges) (result int64, seq uint64) {
-	if members := r.server.members; members != nil && !isSystemTopic(m.Topic) {
-		return members.retainNew(m, changes)
-	}
-	return r.replace(m, r.server.clock.WallNow(), changes)
-}
-
-// replace is set without the versioning that members need. published is zero if the version has the time.
-func (r *retained) replace(m *Message, published time.Time, changes *storeChanges) (result int64, seq uint64) {
 	if len(m.Payload) == 0 {
 		return r.clear(m.Topic, changes), 0
 	}
@@ -151,7 +143,7 @@ func (r *retained) replace(m *Message, published time.Time, changes *storeChange
 		m = new(*m) // queued copies do not expire
 		m.expires = r.server.clock.After(lifetime)
 	}
-	return r.put(m, published, func(seq uint64) { r.store(m, seq, changes) })
+	return r.put(m, r.server.clock.WallNow(), func(seq uint64) { r.store(m, seq, changes) })
 }
 
 // put inserts a message with a payload. store is called under the lock, so that commits are in order.
@@ -227,10 +219,6 @@ func (r *retained) store(m *Message, seq uint64, changes *storeChanges) {
 	}
 	tx, body := s.options.Store.Begin(), s.storedBody(m)
 	body.Seq = seq
-	if m.versionID() != 0 {
-		body.Properties = m.versionID().PrependTo(m.properties)
-		raiseFormat(tx)
-	}
 	tx.Retain(&body)
 	r.commit(tx, m.Topic, changes)
 }
@@ -264,7 +252,6 @@ func (e *retainedMessage) invalidate() {
 func (e *retainedMessage) Expire(instant) {
 	r := &e.server.retained
 	topic := e.message.Topic
-	e.server.members.expired(e.message)
 	r.mu.Lock()
 	gone := r.tree.get(topic) == e
 	if gone {

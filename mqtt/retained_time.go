@@ -1,10 +1,6 @@
 package mqtt
 
-import (
-	"time"
-
-	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
-)
+import "time"
 
 // The sequence number of a retained message doubles as its timestamp, so the time needs no memory and no field in
 // the store. A number is a timestamp if it has seqTimed set and is a multiple of seqStep; the other bits are then
@@ -33,14 +29,10 @@ func nextRetainedSeq(last uint64, published time.Time) uint64 {
 
 func isTimedSeq(seq uint64) bool { return seq&seqTimed != 0 && seq%seqStep == 0 }
 
-// publishedAt returns when the message was published, or zero if that is unknown. Among members the version has
-// the time, since a copy may arrive much later.
+// publishedAt returns when the message was published, or zero if that is unknown.
 func (e *retainedMessage) publishedAt() time.Time {
-	if version := e.message.versionID(); version != 0 {
-		return time.Unix(0, int64(version)*int64(linkproto.VersionUnit)) //arch:ok a time of day for display
-	}
 	if seq := e.seq.Load(); isTimedSeq(seq) {
 		return time.Unix(0, int64(seq&^seqTimed)) //arch:ok a time of day for display
 	}
-	return time.Time{}
+	return e.message.stamp.time()
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/socket"
-	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -17,8 +16,8 @@ import (
 //  2. publisher.distribute authorizes the message and runs the hooks, and publisher.fanOut handles admission,
 //     retention and history (publish.go).
 //  3. publication.route visits each receiver. QoS 0 goes straight to the outbound buffer of a connected
-//     client. QoS 1 and 2 go through its session, which sends or queues the message. Shared subscriptions,
-//     peers and collectors have their own steps.
+//     client. QoS 1 and 2 go through its session, which sends or queues the message. Shared subscriptions
+//     and collectors have their own steps.
 //  4. The caller commits what the receivers added to the router's transaction (store_commit.go), and flushes
 //     the connections it touched (outbound.go).
 //
@@ -52,11 +51,7 @@ type router struct {
 	hasBorrowers bool             // receivers' buffers point into the read buffer, so flush before reusing it
 	copies       map[*byte][]byte // copies of large borrowed payloads, keyed by their first byte
 
-	builders  *batchBuilder // list of the outbound batches being built for peers, or nil
-	ackGroup  *ackGroup     // the open ack group, or nil
-	timedTurn *socket.Turn  // gets the time spent in hooks; nil unless the event loop asks for it
-	wall      int64         // cached result of wallNow, for leases
-	wallAt    instant       // the value of now when wall was read
+	timedTurn *socket.Turn // gets the time spent in hooks; nil unless the event loop asks for it
 
 	fedBacklog bool          // its reader is throttled after this batch; see needsSlowerPublisher
 	draining   *awaitedQueue // see requestDrain
@@ -118,12 +113,6 @@ type publication struct {
 
 	mayRepublish, hasRepublishes bool // see republishInline
 
-	// For members.
-	arrived        bool                // it arrived over a link from a peer
-	mayPassThrough bool                // its PUBACK may wait for an ack group
-	ackSlot        ackSlot             // its slot in that ack group
-	toMembers      *route              // the topic's route, if it is forwarded to peers
-	retained       linkproto.VersionID // the version under which it was retained, or 0
 }
 
 // route delivers the publication to all receivers of a route, and returns their number. The caller flushes.
@@ -157,9 +146,6 @@ func (pub *publication) route(rt *route) int {
 	for _, s := range rt.denied {
 		r.traffic.matched++
 		pub.withhold(s)
-	}
-	if pub.toMembers != nil {
-		n += pub.forward(rt)
 	}
 	if r.txn != nil && len(r.txn.refs) > 0 {
 		pub.enqueue()
@@ -208,7 +194,6 @@ func (pub *publication) deliver(rc *receiver) {
 	}
 	if rc.group != nil {
 		pub.recordGroupDelivery(rc.group, rc.session, qos)
-		r.beforeUnbatched(rc.session.peer)
 	}
 	pub.countReceiver(rc.session, qos)
 	if qos > 0 {
@@ -257,7 +242,7 @@ func (pub *publication) asMessage() *Message {
 // capped at MaximumDurableQueueAge.
 func (pub *publication) asMessageFor(s *session) *Message {
 	m, age := pub.asMessage(), s.server.current.Load().Capabilities.MaximumDurableQueueAge
-	if age == 0 || !s.durable() || s.collector != nil || s.peer != nil {
+	if age == 0 || !s.durable() || s.collector != nil {
 		return m
 	}
 	if pub.queued == nil {
@@ -310,7 +295,7 @@ func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 		}
 		o.messages++
 		o.recordSampleLocked(pub.sample())
-		r.traffic.countOut(c, 0, len(pub.frame))
+		r.traffic.countOut(0, len(pub.frame))
 		r.touchAndUnlock(c)
 		return
 	}
@@ -401,7 +386,7 @@ func (pub *publication) deliverShared(g *shareGroup) bool {
 		return false
 	}
 	pub.tally.countRouted(pub, m.qos)
-	pub.deliver(&receiver{session: m.session, group: g, qos: m.qos, retainAsPublished: m.retainAsPublished, subscriptionIDs: m.idsFor(pub.originID)})
+	pub.deliver(&receiver{session: m.session, group: g, qos: m.qos, retainAsPublished: m.retainAsPublished, subscriptionIDs: m.ids()})
 	m.scheduleRedistribution(pub.qos, pub.topic)
 	return true
 }
@@ -429,9 +414,8 @@ func (pub *publication) redispatch(g *shareGroup, d delivery, among candidates) 
 	}
 	qos := min(d.msg.QoS, m.qos)
 	pub.recordGroupDelivery(g, m.session, qos)
-	r.beforeUnbatched(m.session.peer)
 	waits := (qos == 2 || d.storeFirst) && s.current.Load().Durability != DurabilityNone
-	m.session.deliver(pub, delivery{msg: d.msg, subscriptionIDs: m.idsFor(d.msg.Origin), qos: qos, retain: d.msg.Retain && m.retainAsPublished, group: g, storeFirst: waits, receivedAt: d.arrivalTime()})
+	m.session.deliver(pub, delivery{msg: d.msg, subscriptionIDs: m.ids(), qos: qos, retain: d.msg.Retain && m.retainAsPublished, group: g, storeFirst: waits, receivedAt: d.arrivalTime()})
 	m.scheduleRedistribution(qos, d.msg.Topic)
 	if r.txn != nil && len(r.txn.refs) > 0 {
 		r.txn.enqueue(s, d.msg)

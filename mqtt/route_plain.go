@@ -3,7 +3,7 @@ package mqtt
 import "github.com/linnetmq/linnet/packets"
 
 // Most outgoing PUBLISH packets are plain: a topic and a small payload, without properties. This fast path
-// encodes them straight from the publication, without building an outgoing. bench/members measures it.
+// encodes them straight from the publication, without building an outgoing.
 
 // plainOverhead is the maximum size of a plain PUBLISH apart from its topic and payload.
 const plainOverhead = 5 + 2 + 2 + 1
@@ -43,7 +43,7 @@ func (pub *publication) appendPlainLocked(c *Client, qos byte, retain bool, pack
 	}
 	o.setBufferLocked(append(b, pub.payload...))
 	o.messages++
-	pub.router.traffic.countOut(c, qos, whole)
+	pub.router.traffic.countOut(qos, whole)
 }
 
 // sendPlain sends a plain publication for a delivery that is already in the window.

@@ -6,7 +6,6 @@ import (
 	"unsafe"
 
 	"github.com/linnetmq/linnet/mqtt/internal/history"
-	"github.com/linnetmq/linnet/mqtt/internal/interest"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -37,7 +36,6 @@ type route struct {
 	watched    *watchList       // nil if the topic is not watched
 	history    *history.History // nil if no history records the topic
 
-	peers interest.Cache // the peers that subscribe to the topic
 }
 
 // lookup returns the route for a topic. The route's topic string is a copy and may be kept.

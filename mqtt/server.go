@@ -43,7 +43,6 @@ type Server struct {
 	outcomes       outcomeWriter
 	expirer        expirer
 	consumers      consumerGroups
-	members        *Members // nil unless the server is a member
 	tenants        *Tenants // nil without Options.Tenants
 	index          filterIndex[uint64, *subscription]
 	watches        watches
@@ -187,11 +186,6 @@ func New(opts *Options) *Server {
 	s.completer.wake = make(chan struct{}, 1)
 	s.repair.wake = make(chan struct{}, 1)
 	s.inline = s.NewClient(nil, "local", "inline", true)
-	var err error
-	if s.members, err = newMembers(s, s.options.Members); err != nil {
-		s.invalid = errors.Join(s.invalid, err)
-	}
-	s.histories.advertiseFilters(s.options.MessageHistories, 1)
 	s.adoptOptions()
 	return s
 }
@@ -273,7 +267,6 @@ func (s *Server) restoreOnce() error {
 	if err == nil {
 		s.tenants.start()
 		s.collectors.startAll()
-		s.members.start()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -307,9 +300,6 @@ func (s *Server) serveLocked() error {
 	s.goroutines.Go(s.runSys)
 	s.goroutines.Go(s.memory.run)
 	s.goroutines.Go(s.runRetries)
-	if s.members != nil {
-		s.goroutines.Go(s.members.run)
-	}
 	for _, l := range s.listeners {
 		s.serveListener(l)
 	}
@@ -356,7 +346,6 @@ func (s *Server) prepare() error {
 			c.start()
 		}
 	}
-	s.members.start()
 	return nil
 }
 

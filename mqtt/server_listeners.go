@@ -119,7 +119,7 @@ func (s *Server) RemoveListener(ctx context.Context, id string) error {
 	}
 	s.removed[id] = true
 	s.mu.Unlock()
-	clients := slices.DeleteFunc(s.connections(), func(c *Client) bool { return c.listener != id || c.isLink() })
+	clients := slices.DeleteFunc(s.connections(), func(c *Client) bool { return c.listener != id })
 	err := l.Close(ctx)
 	for i, c := range clients {
 		c.stop(errListenerRemoved)

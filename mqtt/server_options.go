@@ -59,10 +59,8 @@ type Options struct {
 	// that rarely send together. That saves CPU time and writes, and adds up to about 1 ms to a delivery and 5 ms to a PUBACK.
 	DisableBatching bool
 
-	// InlineClient is accepted for source compatibility. Publishing and
-	// subscribing from Go is always possible.
-	//
-	// Deprecated: It has no effect. Call [Server.Publish] and [Server.SubscribeFunc] without it.
+	// InlineClient is accepted for programs written for comqtt, and has no effect: [Server.Publish] and
+	// [Server.Subscribe] always work.
 	InlineClient bool
 
 	// ConnectTimeout limits the time from accepting a connection until its CONNECT is complete; default 10 s.
@@ -131,11 +129,7 @@ type Options struct {
 	// provides implementations. nil keeps everything in memory. The server closes the Store when it stops.
 	Store Store
 
-	// Members makes the server one of several that act as one broker; nil for a standalone server.
-	Members *MembersOptions
-
-	// Tenants enables [Server.Tenants], and requires a hook that implements [TenantResolver]. It cannot be
-	// combined with Members.
+	// Tenants enables [Server.Tenants], and requires a hook that implements [TenantResolver].
 	Tenants bool `json:",omitempty"`
 
 	// MessageHistories record the messages of some topics, so that they can be read later. They require a
@@ -309,10 +303,8 @@ type Compatibilities struct {
 	AlwaysReturnResponseInfo bool
 	// RestoreSysInfoOnRestart continues the totals of $SYS after a restart.
 	RestoreSysInfoOnRestart bool
-	// NoInheritedPropertiesOnAck is always in effect: acknowledgements never carry
-	// the user properties of what they acknowledge.
-	//
-	// Deprecated: It has no effect, so leave it unset.
+	// NoInheritedPropertiesOnAck is accepted for programs written for comqtt. Whatever its value, acknowledgements
+	// never carry the User Properties of what they acknowledge.
 	NoInheritedPropertiesOnAck bool
 	// LongClientIDs lets client identifiers of MQTT 3.1 be longer than 23 bytes.
 	LongClientIDs bool
@@ -452,9 +444,6 @@ func (o *Options) validate() error {
 		if qos > o.maximumQoS("") {
 			return fmt.Errorf("options: ListenerMaximumQoS of %q is %d; must be 0 to MaximumQos", listener, qos)
 		}
-	}
-	if o.Tenants && o.Members != nil {
-		return errors.New("options: Tenants cannot be combined with Members, which do not share tenants or their usage")
 	}
 	return errors.Join(o.validateDurability(), o.validateMessageHistories())
 }

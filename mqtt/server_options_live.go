@@ -12,7 +12,7 @@ type liveOptions struct {
 // SetOptions changes the limits, timeouts, queue settings and durability of a server at any time. As in New, an unset field
 // selects its default. After an error nothing has changed.
 //
-// It ignores Hooks, CheckACLOnDelivery, Listeners, Logger, Store, Members, Tenants, Lease, WallClock, Version, MessageHistories (see
+// It ignores Hooks, CheckACLOnDelivery, Listeners, Logger, Store, Tenants, Lease, WallClock, Version, MessageHistories (see
 // SetMessageHistories), and the capabilities ExclusiveSubAvailable and DelayedAvailable.
 //
 // Clients stay connected, and keep their subscriptions, Keep Alive and in-flight window. A client learns the capabilities
@@ -21,7 +21,7 @@ func (s *Server) SetOptions(o *Options) error {
 	s.currentMu.Lock()
 	defer s.currentMu.Unlock()
 	wanted, old := *o, s.current.Load()
-	wanted.Logger, wanted.Store, wanted.Members, wanted.Tenants = old.Logger, old.Store, old.Members, old.Tenants
+	wanted.Logger, wanted.Store, wanted.Tenants = old.Logger, old.Store, old.Tenants
 	wanted.Lease, wanted.WallClock, wanted.Version, wanted.MessageHistories = old.Lease, old.WallClock, old.Version, old.MessageHistories
 	wanted.Capabilities.ExclusiveSubAvailable, wanted.Capabilities.DelayedAvailable = old.Capabilities.ExclusiveSubAvailable, old.Capabilities.DelayedAvailable
 	wanted.CheckACLOnDelivery = old.CheckACLOnDelivery
@@ -35,10 +35,6 @@ func (s *Server) SetOptions(o *Options) error {
 	s.SetMaximumClients(next.Capabilities.MaximumClients)
 	s.SetMaximumSessionExpiry(next.Capabilities.MaximumSessionExpiryInterval)
 	s.index.Outdate() // routes cache what follows from the options
-	if m := s.members; m != nil {
-		limits := m.limits.Load()
-		m.SetQueue(limits.messages, limits.bytes) // with the new policy
-	}
 	return nil
 }
 
@@ -51,9 +47,6 @@ func (s *Server) storeOptions(o Options) {
 	}
 	s.arriving.SetLimits(o.ArrivingPerAddress, 0)
 	s.preConnectBytes.SetLimits(0, preConnectLimit(o.MaximumConnectPacketSize))
-	if s.members != nil {
-		s.members.durability.Store(uint32(o.strictestDurability()))
-	}
 }
 
 // awaitOptions waits until the options enable a background task, and returns them. It returns nil if the server stops first.

@@ -112,13 +112,6 @@ func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{})
 		var kept []*Client
 		elapsed := time.Duration(s.clock.Now() - start)
 		left = slices.DeleteFunc(left, func(c *Client) bool {
-			if c.isLink() {
-				holds := !last && c.delaysShutdown(start)
-				if !holds {
-					c.stop(packets.ErrServerShuttingDown)
-				}
-				return !holds
-			}
 			if c.kept() != nil {
 				waits := !last && (elapsed < pauseTime || c.delaysHandOver())
 				if !waits {

@@ -84,24 +84,17 @@ type session struct {
 
 	workers atomic.Pointer[[]*worker] // the connection's parts in consumer groups, or nil; replaced under mu
 
-	tenancy *tenancy  // nil unless it belongs to a tenant; the pointer never changes
-	dedup   *dedupSet // nil unless its client may have a second session on a peer
-	peer    *peer     // the peer whose queue this session is, or nil; never changes
+	tenancy *tenancy // nil unless it belongs to a tenant; the pointer never changes
 
 	deadline       clock.Timer            // session expiry or Will delay, whichever is first
 	expiresAt      instant                // when the offline session expires; 0 means never
 	disconnectedAt instant                // when its last connection ended; 0 if it never had one
 	lost           atomic.Pointer[losses] // nil until a message is dropped
-	// connectedAt is the time of its last CONNECT, in microseconds since 1970. Only members persist it.
-	connectedAt int64
-	latency     ackLatency
+	latency        ackLatency
 }
 
 func (s *Server) newSession(clientID, username string) *session {
-	sess := &session{server: s, key: s.nextKey(), clientID: clientID, username: username, peer: s.members.peerOf(clientID)}
-	if sess.peer == nil {
-		sess.collector = s.collectors.get(clientID)
-	}
+	sess := &session{server: s, key: s.nextKey(), clientID: clientID, username: username, collector: s.collectors.get(clientID)}
 	if t := s.tenants.ofClient(strings.TrimPrefix(clientID, ConsumerGroupPrefix)); t != nil {
 		sess.tenancy = &tenancy{tenant: t}
 	}
@@ -164,8 +157,8 @@ func (s *session) unlockFor(r *router) {
 
 var errHookPanic = errors.New("a hook panicked")
 
-// belongsToClient reports whether the session is not the queue of a bridge, rule, consumer group or member.
-func (s *session) belongsToClient() bool { return s.collector == nil && s.peer == nil }
+// belongsToClient reports whether the session is not the queue of a bridge, rule or consumer group.
+func (s *session) belongsToClient() bool { return s.collector == nil }
 
 // durable reports whether the session outlives its connection.
 func (s *session) durable() bool { return s.expiry.Load() > 0 }
@@ -193,7 +186,7 @@ func (s *session) observedClient() *Client {
 }
 
 func (s *session) offlineClient() *Client {
-	c := &Client{server: s.server, clientID: s.clientID, username: s.username, version: s.version, isCollector: s.collector != nil, inline: s.collector != nil || s.peer != nil}
+	c := &Client{server: s.server, clientID: s.clientID, username: s.username, version: s.version, isCollector: s.collector != nil, inline: s.collector != nil}
 	if t := s.tenant(); t != nil {
 		c.ns = &t.ns
 	}

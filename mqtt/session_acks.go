@@ -50,21 +50,12 @@ func (s *session) acknowledged(c *Client, r *router, t packets.Type, id uint16, 
 // advanceLocked advances the delivery with a packet identifier according to the
 // client's packet, and reports whether that packet was expected.
 func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packets.Code) (known bool) {
-	if s.peer != nil && s.forPeer().ackBatched(t, id, code) {
-		return true
-	}
-	if s.dedup.hasFlows() && s.dedup.advanceFlow(c, t, id, code) {
-		return true
-	}
 	if s.awaitsEarlierAcks() && s.takeEarlierAck(t, id) {
 		return true
 	}
 	d := s.window.find(id)
 	if d == nil {
 		return false
-	}
-	if s.dedup != nil && (t == packets.TypePuback && d.qos == 1 || t == packets.TypePubrec && d.qos == 2) {
-		s.dedup.recordAck(d)
 	}
 	switch {
 	case t == packets.TypePuback && d.qos == 1:

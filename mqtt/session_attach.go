@@ -1,11 +1,6 @@
 package mqtt
 
-import (
-	"cmp"
-	"time"
-
-	"github.com/linnetmq/linnet/mqtt/internal/clock"
-)
+import "time"
 
 // attach makes c the session's Network Connection and returns what it replaces. Messages in flight will be
 // resent on it.
@@ -19,7 +14,7 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 	if s.offlineCounted = false; s.backlog != nil {
 		s.setConnection(c)
 	}
-	s.client, s.connectedAt = c, clock.Microseconds(c.connectedAt)
+	s.client = c
 	if s.username == "" {
 		s.username = c.username
 		s.hookCache.Store(nil) // OnlyFor may depend on the username
@@ -113,11 +108,9 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	s.offlineCounted = true
 	s.server.stats.offline.Add(1)
 	now := s.server.clock.Now()
-	if s.disconnectedAt = now; s.dedup != nil {
-		s.dedup.lastPacketAt = instant(c.lastReceived.Load())
-	}
+	s.disconnectedAt = now
 	s.expiresAt = s.expiryFrom(now)
-	s.setWill(cmp.Or(will, s.will)) // a session merge may have added a Will meanwhile
+	s.setWill(will)
 	s.scheduleLocked()
 	s.dropHeldQoS0()
 	s.suspendDownloads()
@@ -152,7 +145,7 @@ func (s *session) cancelRestartWill() {
 // effectiveExpiry returns the Session Expiry Interval. The server's current maximum applies to all sessions of clients,
 // including older ones.
 func (s *session) effectiveExpiry() uint32 {
-	if s.collector != nil || s.peer != nil {
+	if s.collector != nil {
 		return expiryNever
 	}
 	return min(s.expiry.Load(), s.server.maximumSessionExpiry.Load())
@@ -215,9 +208,6 @@ func (s *session) Expire(now instant) {
 // publishDelayedWill publishes a Will Message that is due. The session keeps the Will until then, so that a
 // reconnecting client waits for it and a crash does not lose it.
 func (s *session) publishDelayedWill(will *delayedWill) {
-	if s.holdWill() {
-		return
-	}
 	will.client.awaitHandled(true)
 	s.mu.Lock()
 	defer s.unlock()

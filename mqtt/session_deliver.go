@@ -42,10 +42,6 @@ func (s *session) deliver(pub *publication, d delivery) {
 		s.unlockFor(pub.router)
 		return
 	}
-	if s.dedup != nil && s.dedup.skipAcked(&d) {
-		s.unlockFor(pub.router)
-		return
-	}
 	c := s.online.Load()
 	if c != nil && s.mayPass(c, &d) {
 		s.sendLocked(c, d, pub)
@@ -91,7 +87,7 @@ func (s *session) sendZeroCopy(pub *publication, rc *receiver, qos byte, retain 
 		return false
 	}
 	s.mu.Lock()
-	c := s.online.Load() // sendInbound repeats this condition: a shared function measurably slows this path
+	c := s.online.Load()
 	ok = c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.ending && !s.ended && !s.runningCallbacks && len(s.callbacks) == 0 &&
 		s.lineIsEmpty() && s.hasRoom(c) && s.transmitZeroCopy(c, pub, rc, qos, retain)
 	s.unlock()
@@ -132,7 +128,7 @@ func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
 	if d.qos > 0 && s.client != nil && s.window.used == packetIDCount {
 		s.notify(d, s.hooks().onPacketIDExhausted)
 	}
-	if s.peer == nil && (s.backlog == nil || d.qos == 0) { // for the cursor of Server.QueuedMessages
+	if s.backlog == nil || d.qos == 0 { // for the cursor of Server.QueuedMessages
 		s.window.seq++
 		d.seq = s.window.seq
 	}

@@ -14,9 +14,6 @@ func (s *Server) disconnected(c *Client, reason error) {
 	s.stats.connected.Add(-1) // before it detaches: a reconnecting client must find either its old connection or a free slot
 	sess := c.session.Load()
 	held, ends := c.leave(sess)
-	if held && ends {
-		s.members.recordSessionEnd(c)
-	}
 	if ends {
 		s.registry.remove(sess)
 		s.endSession(sess, nil)
@@ -65,7 +62,6 @@ func (s *Server) sessionExpired(sess *session) {
 	if !s.registry.removeOffline(sess) {
 		return
 	}
-	sess.holdWill()
 	s.endSession(sess, nil)
 	s.stats.expired.Add(1)
 	sess.notifyExpired()
@@ -153,9 +149,6 @@ func (s *session) dropSome() (more bool) {
 	}
 	if s.queue.len > 0 || s.backlog != nil && s.backlog.loaded.len > 0 {
 		return true
-	}
-	if s.peer != nil {
-		s.forPeer().splitBatches()
 	}
 	for _, d := range s.window.ordered() {
 		gone := *d

@@ -15,10 +15,7 @@ func (s *session) limits(moves bool) queueLimits {
 
 // adjustLimits applies what does not depend on the session's connection.
 func (s *session) adjustLimits(limits queueLimits, moves bool) queueLimits {
-	if s.dedup != nil {
-		limits = s.dedup.raise(limits)
-	}
-	if moves || s.peer != nil && s.backlog != nil {
+	if moves {
 		return limits
 	}
 	if s.backlog == nil {
@@ -51,9 +48,6 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 		limits = s.withTenantQuota(limits, pub.isMove)
 	}
 	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to reject it
-	if pub.arrived && s.backlog == nil && s.outOfMemory() {                       // the peer may have a large backlog to send
-		limits.admitted = false
-	}
 	if q := s.groupQueue(); q != nil && !pub.isMove {
 		limits = q.chargeReserve(d.msg, limits)
 	}
@@ -67,9 +61,6 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 // ownLimits returns the session's configured limits, ignoring server-wide ones.
 func (s *session) ownLimits() queueLimits {
 	c := &s.server.current.Load().Capabilities
-	if s.peer != nil {
-		return *s.peer.members.limits.Load()
-	}
 	if s.collector != nil {
 		if o := s.collector.options.Load(); o != nil {
 			return queueLimits{messages: o.MaximumMessages, bytes: o.MaximumBytes, policy: o.QueuePolicy}
@@ -169,7 +160,7 @@ const (
 func (s *session) windowHasRoom(c *Client) bool {
 	n := s.outstanding
 	switch {
-	case s.dedup.hasFlows() || s.peer != nil && s.peer.paused || s.awaitsEarlierAcks():
+	case s.awaitsEarlierAcks():
 		return false
 	case n == 0:
 		return true
@@ -218,9 +209,9 @@ func (c *Client) hasRoomWithin(limit int) bool {
 }
 
 // overflowed disconnects a client whose queue is full, if the policy is DisconnectSlow; c may be nil.
-// Collectors and links have their own policies. The caller must hold no lock.
+// Collectors have their own policies. The caller must hold no lock.
 func (c *Client) overflowed() {
-	if c != nil && !c.isCollector && !c.isLink() && c.server.current.Load().Capabilities.QueuePolicy == DisconnectSlow {
+	if c != nil && !c.isCollector && c.server.current.Load().Capabilities.QueuePolicy == DisconnectSlow {
 		c.stop(protocolErrorf(packets.ErrQuotaExceeded, "the session's queue is full"))
 	}
 }
@@ -231,11 +222,6 @@ func (s *session) warnFull() {
 		return
 	}
 	s.warnedFull = true
-	if s.peer != nil {
-		s.server.log.Warn("member queue filling up; dropping or refusing messages, starting with those that match none of the member's known filters",
-			"key", "members.queue", "member", s.peer.name, "messages", s.queued(), "bytes", s.queuedBytes())
-		return
-	}
 	key, limit := s.limitReached()
 	if s.groupQueue() != nil {
 		s.server.log.Warn("consumer group queue full; dropping or refusing messages according to queue.policy",
@@ -257,9 +243,6 @@ func (s *session) resetFullWarning() {
 		return
 	}
 	limits := s.ownLimits()
-	if s.peer != nil { // a peer's queue starts dropping at half of its limit
-		limits.messages, limits.bytes = limits.messages/2, limits.bytes/2
-	}
 	s.warnedFull = s.queued() > limits.messages/2 || s.queuedBytes() > limits.bytes/2
 }
 
@@ -307,9 +290,6 @@ func (s *session) updateQueueLevel() {
 		}
 	} else if s.client == nil && s.window.used > 0 {
 		level = levelSome
-	}
-	if s.peer != nil && (level != levelEmpty || s.queueLevel.Load() != level) {
-		s.peer.queueLen.Store(int64(s.queued()))
 	}
 	if q := s.groupQueue(); q != nil {
 		q.countStored()

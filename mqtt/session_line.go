@@ -42,8 +42,8 @@ func (s *session) lineIsEmpty() bool {
 // holdsQoS0 reports whether every QoS 0 message must join the line.
 func (s *session) holdsQoS0() bool { return s.queue.qos0 > 0 || len(s.cursors) > 0 }
 
-// holdsRetained reports whether a QoS 0 message with RETAIN must join the line. A link to a peer orders those by version.
-func (s *session) holdsRetained() bool { return !s.lineIsEmpty() && !s.isLink() }
+// holdsRetained reports whether a QoS 0 message with RETAIN must join the line.
+func (s *session) holdsRetained() bool { return !s.lineIsEmpty() }
 
 // mayPass reports whether a new delivery may be sent on c without joining the line.
 func (s *session) mayPass(c *Client, d *delivery) bool {
@@ -83,7 +83,7 @@ func (s *session) addCursor(cur *retainedCursor) {
 // placeQoS0 records the place of a QoS 0 delivery that has joined the queue of a stored session.
 func (s *session) placeQoS0(d *delivery) {
 	b := s.backlog
-	if b.idle() || s.isLink() {
+	if b.idle() {
 		return
 	}
 	s.trimLine()
@@ -205,15 +205,11 @@ func (s *session) sendAhead(c *Client, p place) bool {
 	if !s.backlogHasAhead(s.placeOf(head)) {
 		return s.sendQueued(c)
 	}
-	mayPassBacklog := !head.msg.Retain || s.isLink()
-	return s.sendDurable(c) || (mayPassBacklog && s.sendQueued(c))
+	return s.sendDurable(c) || (!head.msg.Retain && s.sendQueued(c))
 }
 
-// placeOf returns the place of the first delivery in a stored session's queue. A link sends its backlog first.
+// placeOf returns the place of the first delivery in a stored session's queue.
 func (s *session) placeOf(head *delivery) place {
-	if s.isLink() {
-		return endOfLine
-	}
 	if line := s.backlog.line; line != nil && len(line.qos0) > 0 && line.qos0[0].queue <= head.seq {
 		return line.qos0[0]
 	}
@@ -233,7 +229,7 @@ func (s *session) giveWay(c *Client) {
 // sendEarly sends a QoS 0 delivery for which the queue has no room, and reports whether it did. The caller flushes.
 func (s *session) sendEarly(d delivery) bool {
 	c := s.online.Load()
-	if d.qos > 0 || c == nil || s.isLink() || !c.hasRoomWithin(s.server.memory.pendingLimit()) {
+	if d.qos > 0 || c == nil || !c.hasRoomWithin(s.server.memory.pendingLimit()) {
 		return false
 	}
 	if d.queued() {

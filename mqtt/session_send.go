@@ -24,10 +24,6 @@ func (s *session) pump(c *Client) {
 // pumpLocked sends pending messages to c. It first resends what an earlier connection left unacknowledged, and then sends
 // the rest of the line. It returns true if it ran out of budget with work left.
 func (s *session) pumpLocked(c *Client) (more bool) {
-	if s.dedup.hasFlows() {
-		s.dedup.sendFlows(c)
-		return false
-	}
 	for s.resendNext(c) {
 	}
 	if len(s.resend) > 0 && !s.isStaging() {
@@ -109,9 +105,9 @@ func (s *session) dropStale(d delivery, reason DropReason) {
 }
 
 // dropIfStale drops a QoS 1 delivery from the window instead of resending it, and reports whether it did. A QoS 2 flow must
-// be completed, a peer applies the checks itself, and a consumer group decides about its own loans.
+// be completed, and a consumer group decides about its own loans.
 func (s *session) dropIfStale(d *delivery) bool {
-	if d.qos != 1 || s.peer != nil || s.hasLoan(d.packetID) {
+	if d.qos != 1 || s.hasLoan(d.packetID) {
 		return false
 	}
 	reason, isStale := s.checkStale(d, s.check)
@@ -210,9 +206,6 @@ func (s *session) enterWindow(d delivery) (slot *delivery, dup bool) {
 func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 	set, sample := s.hooks(), d.sample()
 	out := d.outgoing(s.recordSendTime(d))
-	if s.peer != nil {
-		out.subscriptionIDs = s.peer.metadataFor(d)
-	}
 	if !dup {
 		out.sample = sample
 	}
@@ -225,9 +218,6 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 	}
 	if c.refusesSize(&out) {
 		s.dropUnsent(d, DropTooLarge)
-		return
-	}
-	if s.dedup != nil && s.dedup.skipDuplicate(c, d, dup) {
 		return
 	}
 	if set.onQosPublish != nil && d.qos > 0 {

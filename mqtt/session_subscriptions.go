@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -109,7 +108,6 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 	old := sess.subscriptions.put(sub)
 	if old != nil && old.prefix != sub.prefix { // $history/ was an ordinary topic level before the first history
 		s.index.Delete(old.plain(), old.indexKey())
-		s.members.count(old, -1)
 		s.stats.subscriptions.Add(-1)
 		old = nil
 	}
@@ -127,11 +125,6 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 			s.stats.shared.Add(1)
 		}
 		s.joinShare(sub, old)
-	}
-	if old == nil {
-		s.members.count(sub, 1)
-	}
-	if shared {
 		return nil
 	}
 	put := func() { s.index.Put(filter, sub.indexKey(), sub) }
@@ -169,7 +162,7 @@ func (s *Server) joinShare(sub, old *subscription) {
 // newShareGroup returns a shared subscription for a full filter with $share.
 func (s *Server) newShareGroup(full string) *shareGroup {
 	share, filter, _ := topics.SplitShare(full)
-	g := &shareGroup{key: s.nextKey(), share: share, filter: filter, id: linkproto.Hash(full) >> 16}
+	g := &shareGroup{key: s.nextKey(), share: share, filter: filter}
 	g.entry = &subscription{group: g, filter: full}
 	return g
 }
@@ -196,7 +189,6 @@ func (s *Server) unsubscribe(sess *session, filter string, changes *storeChanges
 // ended and no longer lists it.
 func (s *Server) removeSubscription(sub *subscription) {
 	s.stats.subscriptions.Add(-1)
-	s.members.count(sub, -1)
 	_, filter, shared := topics.SplitShare(sub.plain())
 	if !shared {
 		s.index.Delete(filter, sub.indexKey())

@@ -22,7 +22,7 @@ const (
 // [MQTT-2.2.1-5] and are not here.
 type window struct {
 	slots    []delivery // indexed by packetID modulo the length, a power of two
-	used     int32      // includes deliveries in outbound batches, which have no slots
+	used     int32
 	nextID   uint16
 	overflow map[uint16]*delivery // a few long-lived deliveries, moved out of slots to avoid collisions
 	seq      uint64

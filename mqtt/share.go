@@ -23,7 +23,6 @@ import (
 //	share_redistribute.go  deciding which queued messages move
 //	share_schedule.go      when to look for such messages
 //	share_move.go          moving one message, atomically in the store
-//	member_share.go        groups with subscribers on several members
 
 // ShareStrategy picks the subscriber of a shared subscription that receives a message. Connected subscribers
 // are preferred.
@@ -51,19 +50,15 @@ type shareGroup struct {
 	share  string
 	filter string
 	entry  *subscription // its entry in the topic index
-	id     uint64        // 48 bits, identical on all members
 
 	queue         atomic.Pointer[groupQueue] // nil unless it is declared as a consumer group
 	handoverSince atomic.Int64               // an instant, or 0 if there is no handover; see redistributor
 	unplaced      atomic.Int64               // its messages that have left a session and not reached the next one
 
-	peers     atomic.Int64 // how many of its subscribers represent peers
-	placement atomic.Pointer[placement]
-	nextHere  atomic.Uint64 // like next, for messages from peers
-
 	subscribers    subscriberTable // changed under shares.mu
 	connectedCache atomic.Pointer[connectedSubscribers]
 	next           atomic.Uint64
+	nextIdle       atomic.Uint64 // like next, for findIdle
 	sticky         atomic.Pointer[subscription]
 }
 
@@ -90,8 +85,6 @@ func (sh *shares) join(key string, sub, old *subscription, make func() *shareGro
 	g.subscribers.put(sub, old)
 	if old != nil {
 		g.sticky.CompareAndSwap(old, sub)
-	} else if sub.session.peer != nil {
-		g.peers.Add(1)
 	}
 	return g, first
 }
@@ -101,9 +94,6 @@ func (sh *shares) leave(key string, sub *subscription) (empty bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	sub.group.sticky.CompareAndSwap(sub, nil)
-	if sub.session.peer != nil {
-		sub.group.peers.Add(-1)
-	}
 	if sub.group.subscribers.remove(sub) > 0 || sub.group.queue.Load() != nil {
 		return false
 	}
@@ -177,6 +167,9 @@ func (g *shareGroup) hasOnlineSubscriber(except *session) bool {
 	return false
 }
 
+// isConnected reports whether the subscription can deliver to a connected client now.
+func (sub *subscription) isConnected() bool { return sub.session.online.Load() != nil }
+
 // hasBacklog reports whether the subscription's messages are stored.
 func (sub *subscription) hasBacklog() bool { return sub.session.backlog != nil && sub.qos > 0 }
 
@@ -232,7 +225,7 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 	keeps := func(m *subscription) bool { return m.qos > 0 && able(m) || m.qos == 0 && resumes(m) }
 	s := pub.router.server
 	hasRoom := func(m *subscription) bool { return m.hasRoom(among.size, moves) }
-	c := choice{server: s, start: g.start(s.current.Load().SharedStrategy, pub.arrived), origin: origin, topic: topic, arrived: pub.arrived}
+	c := choice{server: s, start: g.start(s.current.Load().SharedStrategy), origin: origin, topic: topic}
 	if qos > 0 && !again && !among.fitting && draining {
 		if m := g.formerSubscriber(&c, keeps); m != nil && !m.isConnected() && hasRoom(m) {
 			return m
@@ -293,9 +286,6 @@ func (sub *subscription) lacksSpace() bool { return sub.qos > 0 && sub.session.l
 // lock.
 func (sub *subscription) hasRoom(size int64, moves bool) bool {
 	sess := sub.session
-	if sess.peer.isFullFor(sub.group) {
-		return false
-	}
 	return sub.qos == 0 || sess.queueLevel.Load() == levelEmpty || !sess.full(size, moves)
 }
 
@@ -318,19 +308,14 @@ func (g *shareGroup) openQueue() (err error) {
 }
 
 // full reports whether no eligible subscriber has room for a QoS 1 or 2 message.
-func (g *shareGroup) full(topic string, size int64) bool {
+func (g *shareGroup) full(topic string, size int64) (full bool) {
 	if q := g.queue.Load(); q != nil {
 		return q.session.full(size, false)
 	}
-	return g.fullAmong(topic, size, func(*subscription) bool { return true })
-}
-
-// fullAmong is like full, but considers only the subscribers for which counts returns true.
-func (g *shareGroup) fullAmong(topic string, size int64, counts func(*subscription) bool) (full bool) {
 	slots := g.subscribers.slots()
 	for i := range slots {
 		m := slots[i].Load()
-		if m == nil || !counts(m) || !m.delivers(topic) || m.qos == 0 && m.session.online.Load() == nil ||
+		if m == nil || !m.delivers(topic) || m.qos == 0 && m.session.online.Load() == nil ||
 			m.session.isEnding() || m.session.openQueue() != nil {
 			continue
 		}
@@ -348,7 +333,6 @@ type choice struct {
 	start         uint64 // index at which the search starts
 	origin, topic string
 	connected     bool // only connected subscribers are eligible
-	arrived       bool // the message arrived over a link
 }
 
 // key returns what the hash strategies keep together.
@@ -369,12 +353,9 @@ func (g *shareGroup) formerSubscriber(c *choice, able func(*subscription) bool) 
 }
 
 // start returns the index at which the search starts. It is called once per message.
-func (g *shareGroup) start(strategy ShareStrategy, arrived bool) uint64 {
+func (g *shareGroup) start(strategy ShareStrategy) uint64 {
 	switch strategy {
 	case RoundRobin:
-		if arrived {
-			return g.nextHere.Add(1)
-		}
 		return g.next.Add(1)
 	case Random:
 		return rand.Uint64()
@@ -384,13 +365,6 @@ func (g *shareGroup) start(strategy ShareStrategy, arrived bool) uint64 {
 }
 
 func (g *shareGroup) choose(c *choice, able func(*subscription) bool) *subscription {
-	if g.peers.Load() > 0 {
-		return g.chooseAnywhere(c, able)
-	}
-	return g.chooseLocal(c, able)
-}
-
-func (g *shareGroup) chooseLocal(c *choice, able func(*subscription) bool) *subscription {
 	slots := g.subscribers.slots()
 	strategy := c.server.current.Load().SharedStrategy
 	switch strategy {

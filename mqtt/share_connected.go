@@ -46,11 +46,4 @@ func (s *session) setOnline(c *Client) {
 		s.cursors.releaseReplaced()
 		s.server.shares.connectionEpoch.Add(1)
 	}
-	switch m := s.server.members; {
-	case m == nil:
-	case old == nil && c != nil:
-		m.countConnected(s, 1)
-	case old != nil && c == nil:
-		m.countConnected(s, -1)
-	}
 }

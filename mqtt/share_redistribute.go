@@ -208,7 +208,7 @@ func (v *visit) offerSpilled(open []*shareGroup) (complete bool) {
 func (g *shareGroup) takesFromConnected(s *Server) bool {
 	strategy := s.current.Load().SharedStrategy
 	return g.queue.Load() != nil || (strategy == RoundRobin || strategy == Random) && g.subscribers.len.Load() > 1 &&
-		g.peers.Load() == 0 && s.hooks.Load().onSelectSubscribers == nil
+		s.hooks.Load().onSelectSubscribers == nil
 }
 
 // findIdle returns visit.idle. It locks other sessions, so the caller must hold no lock.
@@ -223,7 +223,7 @@ func (s *session) findIdle() map[*shareGroup][]*subscription {
 		}
 		var found []*subscription
 		slots := g.connected(&s.server.shares)
-		roundRobin(slots, g.nextHere.Add(1), len(slots), func(m *subscription) bool {
+		roundRobin(slots, g.nextIdle.Add(1), len(slots), func(m *subscription) bool {
 			if m.session != s && m.qos > 0 && (s.backlog == nil || m.hasBacklog()) && m.session.isIdle() { // what is stored stays stored
 				found = append(found, m)
 			}

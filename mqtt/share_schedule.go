@@ -185,7 +185,7 @@ func (g *shareGroup) inHandover() bool { return g.handoverSince.Load() != 0 }
 
 // keepOrder begins a handover if the group's strategy keeps keys together. The caller must then add the group.
 func (g *shareGroup) keepOrder(s *Server, at instant) (begun bool) {
-	if begun = s.current.Load().SharedStrategy.hashes() && s.members == nil && g.queue.Load() == nil; begun {
+	if begun = s.current.Load().SharedStrategy.hashes() && g.queue.Load() == nil; begun {
 		g.handoverSince.CompareAndSwap(0, int64(max(1, at)))
 	}
 	return begun

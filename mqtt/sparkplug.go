@@ -7,7 +7,6 @@ import (
 
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
-	"github.com/linnetmq/linnet/mqtt/internal/history"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -28,13 +27,10 @@ const sparkplugNamespace = "spBv1.0/"
 // birthFilters match the topics of birth certificates.
 var birthFilters = [...]string{sparkplugNamespace + "+/NBIRTH/+", sparkplugNamespace + "+/DBIRTH/+/+"}
 
-// attachBirthRecorder starts reporting to a hook if it is a hookext.BirthRecorder. Other members are asked
-// for births even if no client here subscribes to them.
+// attachBirthRecorder starts reporting to a hook if it is a hookext.BirthRecorder.
 func (s *Server) attachBirthRecorder(hook any) {
-	if recorder, ok := hook.(hookext.BirthRecorder); ok && s.births.CompareAndSwap(nil, &birthRecording{recorder: recorder}) {
-		for _, filter := range birthFilters {
-			s.members.countFilter(filter, 1, 0)
-		}
+	if recorder, ok := hook.(hookext.BirthRecorder); ok {
+		s.births.CompareAndSwap(nil, &birthRecording{recorder: recorder})
 	}
 }
 
@@ -68,24 +64,22 @@ func (s *Server) isRecordedBirth(topic string) bool {
 
 // report fills in the remaining fields of an arrival and passes it to the recorder.
 func (pub *publication) report(a hookext.SparkplugArrival) {
-	if a.Topic, a.Payload = pub.topic, pub.payload; a.Member == "" && pub.from != nil {
-		a.ConnectedAt = pub.from.connectedAt
-	}
+	a.Topic = pub.topic
+	a.Payload = pub.payload
 	pub.router.server.births.Load().recorder.RecordSparkplug(a)
 }
 
 // recordBirth reports a Sparkplug publication if it is a birth.
-func (pub *publication) recordBirth(from provenance) {
+func (pub *publication) recordBirth() {
 	r, s := pub.router, pub.router.server
 	if !s.isRecordedBirth(pub.topic) {
 		return
 	}
-	pub.report(hookext.SparkplugArrival{At: r.sparkplugTimestamp(), Member: from.Member})
+	pub.report(hookext.SparkplugArrival{At: r.sparkplugTimestamp()})
 	if s.histories.enabled.Load() {
-		at := s.histories.Tick(from)
-		pub.report(hookext.SparkplugArrival{At: at.Wall(), InHistory: true, Member: from.Member, Late: from.Member != "" && from.Time != history.MaxTime})
+		pub.report(hookext.SparkplugArrival{At: s.histories.Tick().Wall(), InHistory: true})
 	}
-	if pub.sentQoS > 0 && !pub.arrived && s.options.Store != nil {
+	if pub.sentQoS > 0 && s.options.Store != nil {
 		r.begin() // commits are ordered, so the acknowledgement waits for the recorder's commit too
 	}
 }
@@ -100,9 +94,9 @@ func (pub *publication) recordCollected() time.Time {
 }
 
 // recordAppended reports a Sparkplug publication that a history has stored, unless recordBirth has done so.
-func (pub *publication) recordAppended(from provenance) {
-	if from.Copied || !pub.router.server.isRecordedBirth(pub.topic) {
-		pub.report(hookext.SparkplugArrival{At: from.TimeOf(pub.historyTime).Wall(), InHistory: true, Member: from.Member, Late: from.Copied})
+func (pub *publication) recordAppended(published seqTime) {
+	if !pub.router.server.isRecordedBirth(pub.topic) {
+		pub.report(hookext.SparkplugArrival{At: published.Wall(), InHistory: true})
 	}
 }
 

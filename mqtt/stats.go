@@ -224,9 +224,9 @@ func (c *counters) fillDecisions(st *Stats) {
 }
 
 // sent counts n packets outside a batch, other than PUBLISH.
-func (c *counters) sent(shard uint32, t packets.Type, n, bytes int) {
+func (c *counters) sent(shard uint32, t packets.Type, bytes int) {
 	s := &c.shards[shard%counterShards]
-	s.sent[t&15].Add(int64(n))
+	s.sent[t&15].Add(1)
 	s.sentBytes[t&15].Add(int64(bytes))
 }
 
@@ -378,4 +378,10 @@ func heapInUse() int64 {
 	samples := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"}}
 	metrics.Read(samples)
 	return int64(samples[0].Value.Uint64() + samples[1].Value.Uint64())
+}
+
+// countOut counts a PUBLISH that is queued for a connection.
+func (t *traffic) countOut(qos byte, size int) {
+	t.bytesOut += int64(size)
+	t.qosOut[qos&3]++
 }

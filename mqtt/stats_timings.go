@@ -236,7 +236,7 @@ func (s *session) slowness(now instant) time.Duration {
 
 // lag returns SessionInfo.Lag. s.mu is held.
 func (s *session) lag(now instant) time.Duration {
-	if s.client == nil || s.collector != nil || s.peer != nil {
+	if s.client == nil || s.collector != nil {
 		return 0
 	}
 	age := s.oldestPending(now)
@@ -265,7 +265,7 @@ func (s *session) oldestPending(now instant) time.Duration {
 // silence returns how long a connected client has acknowledged nothing while messages are in flight. s.mu is
 // held.
 func (s *session) silence(now instant) time.Duration {
-	if s.client == nil || s.collector != nil || s.peer != nil || s.window.used == 0 { // a bridge may be waiting for its target, and reports that itself
+	if s.client == nil || s.collector != nil || s.window.used == 0 { // a bridge may be waiting for its target, and reports that itself
 		return 0
 	}
 	since := now

@@ -44,7 +44,6 @@ type commitEffects struct {
 	move       *move             // the move that it performs, or nil
 	records    commitRecords     // written beside the messages
 	completed  chan struct{}     // for a Batch: closed when the commit has finished and any rollback is scheduled
-	ackSlots   []ackSlot         // of the pass-through deliveries that it stores
 
 	publisher *session // the session whose QoS 2 packet identifier (id) it stores, or nil
 	id        uint16
@@ -94,9 +93,6 @@ func (s *Server) storedBody(m *Message) StoredBody {
 	}
 	if m.expires != 0 {
 		body.ExpiresAt = s.clock.Stored(m.expires)
-	}
-	if m.QoS > 0 && m.versionID() != 0 {
-		body.Properties = m.versionID().PrependTo(m.properties)
 	}
 	return body
 }
@@ -182,9 +178,8 @@ type commit struct {
 	server *Server
 	onDone func(error) // done, bound once; nil unless the commit is from commitPool
 	commitEffects
-	acks        *ackQueue
-	ackCount    int  // number of entries in acks that wait for it
-	resolveOnly bool // not a real commit: ack groups that acks waits for have completed
+	acks     *ackQueue
+	ackCount int // number of entries in acks that wait for it
 
 	session *session // the session whose PUBRELs are then sent on client, or nil
 	client  *Client
@@ -310,13 +305,7 @@ func (cp *completer) complete(list []*commit) {
 			done.session.sendPubrels(done.client, done.pubrels, done.err)
 			pump[done.session] = struct{}{}
 		}
-		for _, p := range done.ackSlots {
-			p.stored(done.err)
-		}
-		if done.resolveOnly {
-			done.acks.scheduled.Store(false)
-		}
-		if done.ackCount > 0 || done.resolveOnly {
+		if done.ackCount > 0 {
 			done.acks.resolve(done.ackCount, done.err)
 			flush = appendUnlessLast(flush, done.acks.client)
 			done.acks.recycleIfParked()

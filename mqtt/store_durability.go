@@ -76,19 +76,7 @@ func (o *Options) listenerDurability(listener string) Durability {
 
 // durability returns the durability of a client's session: its listener's, or the server's.
 func (c *Client) durability() Durability {
-	if c.isLink() {
-		return Durability(c.server.members.durability.Load())
-	}
 	return c.server.current.Load().listenerDurability(c.listener)
-}
-
-// strictestDurability returns the strongest durability of any listener.
-func (o *Options) strictestDurability() Durability {
-	strictest := o.Durability
-	for _, d := range o.ListenerDurability {
-		strictest = min(strictest, d)
-	}
-	return strictest
 }
 
 // effectiveDurability returns d, lowered to DurabilityOS if the store cannot guarantee more, such as a

@@ -111,7 +111,7 @@ func (s *Server) awaitEpochWithdrawal() bool {
 // endEpoch makes sure that the next server begins a new epoch, unless all records are complete again by then. It must
 // succeed before queued messages are sent on a connection that has no durable record.
 func (s *Server) endEpoch() bool {
-	if s.isMember() || s.epoch.marked.Load() || s.awaitEpochWithdrawal() { // members do not purge
+	if s.epoch.marked.Load() || s.awaitEpochWithdrawal() {
 		return true
 	}
 	if err := hookext.SetMarker(s.options.Store, true); err != nil {

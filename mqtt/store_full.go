@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -65,4 +66,10 @@ func (r *storeRepair) stillFull() bool {
 	full := errors.Is(<-result, ErrStoreFull) || r.server.storeRefuses() && !r.down.Load()
 	r.wasFull.Store(full)
 	return full
+}
+
+// storeRefuses reports whether the store is full or down.
+func (s *Server) storeRefuses() bool {
+	limited, ok := s.options.Store.(hookext.LimitedStore)
+	return (ok && limited.Full()) || s.repair.down.Load()
 }

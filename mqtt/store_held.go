@@ -80,7 +80,7 @@ func (h *heldCommits) logActive(now instant) {
 
 // shouldHold counts a commit that can be held, and reports whether that is likely to save a sync.
 func (in *inbound) shouldHold(pub *publication) bool {
-	if !in.mayHold || pub.sentQoS != 1 || pub.qos != 1 || in.server.usesAckGroups() || in.acks.len() != 1 {
+	if !in.mayHold || pub.sentQoS != 1 || pub.qos != 1 || in.acks.len() != 1 {
 		return false
 	}
 	h, now := &in.server.held, time.Duration(in.now)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"strings"
 	"sync"
 	"time"
 
@@ -47,7 +46,7 @@ func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) e
 	}
 	a.session.mu.Lock()
 	err := a.session.openQueueLocked()
-	a.session.saveConnectTime()
+	a.session.saveConnectTime(c)
 	a.session.save(changes)
 	b := a.session.backlog
 	hasUnsent := b != nil && b.sent < b.next
@@ -152,7 +151,7 @@ func (s *Server) loadStore() error {
 	}
 	start := time.Now()
 	s.options.Store.Watch(s.repair.storeChanged)
-	connects, err := s.loadConnectTimes()
+	connects, err := s.loadNumbers(connectsNotebook)
 	reservations, reservationsErr := s.loadNumbers(reservationsNotebook)
 	if err := errors.Join(err, reservationsErr, s.loadEpoch(), s.tenants.load(), s.histories.Load(), s.delayed.Load()); err != nil {
 		return fmt.Errorf("load store: %w", err)
@@ -351,7 +350,7 @@ func (s *Server) loadSession(from *StoredSession, lived time.Time) *session {
 	if since.IsZero() {
 		since, sent = lived, ^uint64(0)
 	}
-	if strings.HasPrefix(from.ClientID, MemberPrefix) { // a link starts sending without waiting for its session record to be stored
+	if IsMemberQueue(from.ClientID) { // a member started sending without waiting for this record to be stored
 		sent = ^uint64(0)
 	}
 	b := newBacklog(from.Session)

@@ -8,7 +8,7 @@ type commitRecord struct {
 	key      string
 	size     int64
 	owner    recordOwner // nil for the notes of a Batch
-	sender   *Client     // the publisher of a history entry; nil for entries from a peer, which sends them again
+	sender   *Client     // the publisher of a history entry, or nil
 }
 
 // recordOwner is notified when the commit of its record has finished.

@@ -119,7 +119,7 @@ var ErrInterrupted = hangup.ErrInterrupted
 // reconnect. A server without a store cannot wait for that when it shuts down.
 func (c *Client) mayReturn() bool {
 	reason := c.endingReason()
-	return errors.Is(reason, ErrInterrupted) || errors.Is(reason, errMerging) || c.Value(interruptedKey{}) != nil ||
+	return errors.Is(reason, ErrInterrupted) || c.Value(interruptedKey{}) != nil ||
 		c.server.options.Store != nil && (errors.Is(reason, packets.ErrServerShuttingDown) || errors.Is(reason, ErrServerClosed))
 }
 

@@ -14,8 +14,8 @@ import (
 // interruptedKey marks a connection that the client's side has closed because of the server.
 type interruptedKey struct{}
 
-// markIfInterrupted marks a connection that was lost while the server was shutting down, or while a member was
-// suspended. Load balancers close the connections of a server that fails its health check.
+// markIfInterrupted marks a connection that was lost while the server was shutting down. Load
+// balancers close the connections of a server that fails its health check.
 func (c *Client) markIfInterrupted() {
 	if c.will.Load() == nil {
 		return
@@ -23,7 +23,7 @@ func (c *Client) markIfInterrupted() {
 	s, reason := c.server, c.endingReason()
 	code, deliberate := errors.AsType[packets.Code](reason)
 	lost := !errors.Is(reason, errDisconnected) && (!deliberate || code == packets.ErrKeepAliveTimeout)
-	if lost && (c.Value(gaveUpKey{}) != nil || s.isRestarting() || c.mayHaveReturnedElsewhere()) {
+	if lost && (c.Value(gaveUpKey{}) != nil || s.isRestarting()) {
 		c.SetValue(interruptedKey{}, true)
 	}
 	if c.mayReturn() {
@@ -113,18 +113,13 @@ func (pw *pendingWills) takeIdentical(c *Client, assignedID bool) *Client {
 // interruptionKey holds the retainedPosition at which a connection was interrupted, or the server started again.
 type interruptionKey struct{}
 
-// retainedPosition separates older retained messages from newer ones. The time is needed because a member may
-// receive an old message late.
-type retainedPosition struct {
-	seq uint64
-	at  time.Time
-}
+// retainedPosition separates older retained messages from newer ones.
+type retainedPosition struct{ seq uint64 }
 
 func (r *retained) position() *retainedPosition {
-	now := r.server.clock.WallNow()
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return &retainedPosition{r.seq, now}
+	return &retainedPosition{r.seq}
 }
 
 // markRestart records the interruption of the connections whose Will Messages were loaded from the store. Those
@@ -169,5 +164,5 @@ func (c *Client) hasNewerRetained(topic string) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	e := r.tree.get(topic)
-	return e != nil && e.seq.Load() > since.seq && (e.message.versionID() == 0 || e.publishedAt().After(since.at))
+	return e != nil && e.seq.Load() > since.seq
 }

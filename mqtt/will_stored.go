@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -91,7 +90,7 @@ func (s *Server) deleteWill(c *Client) {
 func (s *Server) removeWillRecord(number uint64) {
 	tx := s.options.Store.Begin()
 	tx.DeleteSession(number)
-	if s.members != nil || s.tenants != nil {
+	if s.tenants != nil {
 		putConnectTime(tx, number, 0)
 	}
 	tx.Commit(StoreLazy, func(err error) {
@@ -116,10 +115,9 @@ type pendingWills struct {
 }
 
 type pendingWill struct {
-	client    *Client
-	identity  willIdentity
-	due       instant // 0 for a Will loaded from the store, until the server is serving
-	postponed bool    // see ExpectReturn
+	client   *Client
+	identity willIdentity
+	due      instant // 0 for a Will loaded from the store, until the server is serving
 }
 
 func (pw *pendingWills) add(c *Client, due instant) {
@@ -244,31 +242,19 @@ func (pw *pendingWills) resolve(c *Client, newID, assignedID bool) {
 	pw.server.deleteWill(earlier)
 }
 
-// willBatch is how many clients the peers are asked about at a time.
-const willBatch = 256
-
 // run publishes the Will Messages of clients that do not reconnect in time. Those still
 // pending when the server stops stay stored for the next start.
 func (pw *pendingWills) run() {
 	s := pw.server
 	for pw.awaitDue() {
-		if s.members.awaitsReports() {
-			if !s.wait(reportPoll) {
-				return
-			}
-			continue
-		}
 		published := 0
-		for clients := range slices.Chunk(pw.overdue(s.clock.Now()), willBatch) {
-			s.members.cancelReturned(clients)
-			for _, c := range clients {
-				if c.will.Load() != nil {
-					published++
-				}
-				c.publishLastWill()
-				s.deleteWill(c)
-				pw.take(c.clientID, func(other *Client) bool { return other == c })
+		for _, c := range pw.overdue(s.clock.Now()) {
+			if c.will.Load() != nil {
+				published++
 			}
+			c.publishLastWill()
+			s.deleteWill(c)
+			pw.take(c.clientID, func(other *Client) bool { return other == c })
 		}
 		if published > 0 {
 			s.log.Info("published wills of clients that did not reconnect", "clients", published, "after", s.current.Load().WillRestartDelay)

@@ -31,7 +31,7 @@ type Server struct {
 var Prepare func(t testing.TB, opts *mqtt.Options)
 
 // Open, if a TestMain sets it, opens the connections of Dial and DialRefused, for instance to
-// run all tests with publishers and subscribers at different members.
+// run all tests through another node of a cluster.
 var Open func(t testing.TB, s *Server, clientID string) net.Conn
 
 // NewServer starts a broker with default options and the given hooks. Access that they

@@ -62,9 +62,6 @@ type Details struct {
 	CleanStart bool
 	Reason     string   // why the connection ended, "" after a DISCONNECT
 	Filters    []string // the filters subscribed to or unsubscribed from
-	// Member is the broker's name if it is one of several members. A Started event applies only to that
-	// member's clients.
-	Member string `json:",omitempty"`
 }
 
 // Target is a system that a bridge forwards to. Deliver is the easiest way to create one.

@@ -75,7 +75,6 @@ func (b *Bridge) emit(e Event, cl *mqtt.Client, details func() *Details) {
 func (b *Bridge) wants(e Event) bool { return slices.Contains(b.current().Events, e) }
 
 func (b *Bridge) add(e Event, about mqtt.Collected, details *Details) {
-	details.Member = b.member
 	if err := b.enqueue(&Message{Event: e, At: about.At, ClientID: about.ClientID, Username: about.Username, Details: details}, ""); err != nil {
 		b.log.Warn("cannot queue event; event dropped", "event", string(e), "client_id", about.ClientID, "err", err)
 	}

@@ -90,7 +90,6 @@ type Bridge struct {
 	log         *slog.Logger
 	server      *mqtt.Server
 	collector   *mqtt.Collector
-	member      string // the server's member name; "" if it is not a member
 	lease       lease.Check
 	stats       stats
 	loops       loopDetector
@@ -153,9 +152,6 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 	b.restoreState(s)
 	b.server, b.collector, b.lease = s, c, s.Options().Lease
 	b.streak.resume(b.deadLetters.totals.Load())
-	if m := s.Members(); m != nil {
-		b.member = m.Name()
-	}
 	if err := b.startForwarder(&o, queue); err != nil {
 		return err
 	}

@@ -13,7 +13,6 @@ func (m *Message) Notice() webhook.Notice {
 	n := webhook.Notice{Event: webhook.Event(m.Event), At: m.At, ClientID: m.ClientID, Username: m.Username}
 	if d := m.Details; d != nil {
 		n.Remote, n.Listener, n.Reason, n.Filters = d.Remote, d.Listener, d.Reason, slices.Clone(d.Filters)
-		n.Member = d.Member
 	}
 	if m.Event != Published {
 		return n

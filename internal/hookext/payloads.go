@@ -16,12 +16,6 @@ type SparkplugArrival struct {
 	At      time.Time
 	// InHistory is true if At comes from the clock of the message histories.
 	InHistory bool
-	// Late is true if newer messages may already have been recorded.
-	Late bool
-	// Member is the cluster member where the message was published, or "" for this one.
-	Member string
-	// ConnectedAt identifies the publisher's connection at this member.
-	ConnectedAt time.Time
 }
 
 // TimedFormats is the optional method of bridge.Formats; see bridge.Decoding.

@@ -59,23 +59,13 @@ type timelineKey struct {
 // timeline holds the births of one device.
 type timeline struct {
 	timelineKey
-	births  []birth     // ordered by from, never empty
-	latest  int64       // the highest time of a data message
-	last    int64       // the time of the last data message of the latest birth
-	member  string      // the member that forwarded the latest birth, if it was dated on arrival here; else ""
-	local   *localBirth // nil unless a birth was published at this member since it started
-	renewed int64       // the time of the last birth, even if it changed nothing
+	births []birth // ordered by from, never empty
+	latest int64   // the highest time of a data message
+	last   int64   // the time of the last data message of the latest birth
 
 	tenant     *tenantBirths
 	lruElement *list.Element   // in tenant.lru
 	replaced   []*list.Element // in tenant.replaced
-}
-
-// localBirth is the last birth of a device that was published at this member. It applies to the data of the same
-// connection even if an older birth arrives from another member afterward.
-type localBirth struct {
-	connectedAt time.Time
-	layout      *layout
 }
 
 // birth is a layout, and the time from which it applies.
@@ -115,7 +105,7 @@ func (s *Births) Stats() BirthStats {
 func (s *Births) Record(a Arrival) {
 	device, kind := s.sparkplugTopic(a.Topic)
 	key, at := timelineKey{device, a.InHistory}, a.At.UnixMicro()
-	if len(device) > maxDeviceBytes || len(a.Payload) == 0 || kind != birthMessage && (kind != dataMessage || a.Late) {
+	if len(device) > maxDeviceBytes || len(a.Payload) == 0 || (kind != birthMessage && kind != dataMessage) {
 		return
 	}
 	var l *layout
@@ -125,17 +115,10 @@ func (s *Births) Record(a Arrival) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case kind == dataMessage:
-		s.recordData(key, at, &a)
-	case a.Late:
-		s.recordLateBirth(key, at, l)
-	default:
+	if kind == dataMessage {
+		s.recordData(key, at)
+	} else {
 		s.recordBirth(key, at, l)
-		t := s.timelines[key]
-		if t.member = a.Member; a.Member == "" {
-			t.local = &localBirth{a.ConnectedAt, t.current().layout}
-		}
 	}
 	if err != nil {
 		s.warn("cannot decode Sparkplug birth certificate; the device's metrics are unknown", "topic", a.Topic, "err", err)
@@ -164,7 +147,7 @@ func (s *Births) readBirth(b []byte) (*layout, error) {
 	return l, err
 }
 
-func (s *Births) recordData(key timelineKey, at int64, a *Arrival) {
+func (s *Births) recordData(key timelineKey, at int64) {
 	if !key.inHistory {
 		s.journal.recordTime(at)
 	}
@@ -172,15 +155,8 @@ func (s *Births) recordData(key timelineKey, at int64, a *Arrival) {
 	if t == nil {
 		return
 	}
-	switch current := t.current(); {
-	case a.Member == "" && t.local != nil && t.local.layout != current.layout && t.local.connectedAt.Equal(a.ConnectedAt):
-		s.recordBirth(key, at, t.local.layout)
-		t.local.layout, t.member = t.current().layout, ""
-	case at >= current.from:
-	case a.Member == "" || a.Member == t.member: // the clock was set back, or the birth has the time of its arrival here
+	if current := t.current(); at < current.from { // the clock was set back
 		s.recordBirth(key, at, current.layout)
-	default: // it was queued at another member, and belongs to an earlier birth
-		return
 	}
 	if t.last = at; at > t.latest || t.latest-at > maxClockStep {
 		t.latest = at
@@ -192,7 +168,6 @@ func (s *Births) recordData(key timelineKey, at int64, a *Arrival) {
 // the clock was set back, and are replaced.
 func (s *Births) recordBirth(key timelineKey, at int64, l *layout) {
 	t := s.timeline(key)
-	t.renewed = at
 	next := birth{from: at, layout: l}
 	if n := len(t.births); n > 0 && t.births[n-1].from <= at && t.births[n-1].layout.equal(l) {
 		return
@@ -217,23 +192,6 @@ func (s *Births) recordBirth(key timelineKey, at int64, l *layout) {
 		s.remove(t, len(t.births)-1)
 	}
 	s.insert(t, next)
-}
-
-// recordLateBirth inserts a birth that arrived out of order.
-func (s *Births) recordLateBirth(key timelineKey, at int64, l *layout) {
-	t := s.timeline(key)
-	i := t.index(at)
-	if i >= 0 && (t.births[i].from == at || t.births[i].layout.equal(l)) {
-		t.renewed = max(t.renewed, at)
-		return
-	}
-	if i >= 0 && i == len(t.births)-1 && t.renewed > at { // the previous birth was repeated after this one
-		s.insert(t, birth{from: t.renewed, layout: t.current().layout})
-	}
-	if at > t.renewed {
-		t.renewed, t.member = at, ""
-	}
-	s.insert(t, birth{from: at, layout: l})
 }
 
 // timeline returns the timeline for a key, creating it if needed. The caller must add a birth to a new

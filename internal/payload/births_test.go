@@ -192,23 +192,6 @@ func TestUnknownBirths(t *testing.T) {
 	}
 }
 
-func TestLateBirthsInAHistory(t *testing.T) {
-	t.Parallel()
-	var d payload.Decoder
-	for _, b := range []struct {
-		name   string
-		second int64
-		late   bool
-	}{{"a", 10, false}, {"a", 30, false}, {"b", 20, true}, {"c", 5, true}} {
-		d.Births().Record(payload.Arrival{Topic: birthTopic, Payload: birthOf(b.name), At: time.Unix(b.second, 0), InHistory: true, Late: b.late})
-	}
-	for second, want := range map[int64]string{1: `{"1":null}`, 6: `{"c":-1}`, 11: `{"a":-1}`, 21: `{"b":-1}`, 31: `{"a":-1}`} {
-		if _, got, err := d.PreviewAt(time.Unix(second, 0), true, "", dataTopic, "", minusOne); !strings.Contains(string(got), want) {
-			t.Errorf("at %d: %s, %v; want %s", second, got, err, want)
-		}
-	}
-}
-
 func TestBirthsAreBounded(t *testing.T) {
 	t.Parallel()
 	p, start := newPlant(t), time.Now().Add(-time.Hour)

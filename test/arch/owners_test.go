@@ -40,15 +40,12 @@ var sessionOwnership = ownership{
 		consumers_dead_letter.go consumers_dispatch.go consumers_info.go consumers_packet_ids.go consumers_queue.go
 		consumers_replay.go consumers_worker.go durable.go durable_confirmed.go durable_ended.go durable_open.go
 		durable_overflow.go durable_read.go durable_scan.go exclusive.go hooks_restore.go inbound_paused_burst.go
-		inbound_subscribe.go member.go member_batch.go member_batch_builder.go member_batch_inbound.go member_connects.go
-		member_dedup.go member_dedup_sets.go member_degraded.go member_flows.go member_full.go member_handshake.go member_link.go
-		member_migration.go member_migration_inflight.go member_migration_session.go member_passthrough.go member_share.go
-		member_status.go member_will.go messagehistory_catchup.go messagehistory_replay.go outcome_ended.go outcome_writer.go
+		inbound_subscribe.go messagehistory_replay.go outcome_ended.go outcome_writer.go
 		publish_qos2.go retained_mark.go retained_refresh.go retained_send.go route.go server_shutdown.go
 		session.go session_acks.go session_attach.go session_awaited.go session_deliver.go session_end.go session_limits.go
 		session_registry.go session_send.go session_subscriptions.go session_window_limit.go share_move.go share_redistribute.go
 		share_schedule.go store_held_skip.go store_load.go store_repair.go store_rollback.go tenant_memory.go tenant_queues.go
-		tenant_sessions.go will_interrupted.go`),
+		tenant_sessions.go will_connect_time.go will_interrupted.go`),
 }
 
 func TestSessionStateHasOneOwner(t *testing.T) {

@@ -42,9 +42,6 @@ func (c Clock) At(t time.Time) Instant {
 	return now + Instant(t.Sub(wall))
 }
 
-// AtMicroseconds is At for a result of [Microseconds].
-func (c Clock) AtMicroseconds(t int64) Instant { return c.At(time.UnixMicro(t)) }
-
 // Wall converts an instant to a wall clock time, using the current wall clock.
 func (c Clock) Wall(at Instant) time.Time {
 	wall, now := c.walls.both()
@@ -94,8 +91,7 @@ func Nanoseconds(date time.Time) int64 { return date.UnixNano() }
 // Microseconds returns a date as microseconds since 1970.
 func Microseconds(date time.Time) int64 { return date.UnixMicro() }
 
-// FromMicroseconds is the exact inverse of Microseconds, for timestamps that members compare. Timers use
-// Clock.AtMicroseconds.
+// FromMicroseconds is the exact inverse of Microseconds, for stored timestamps.
 func FromMicroseconds(n int64) time.Time { return time.UnixMicro(n) }
 
 // FromUnix converts a time since 1970 to a date in UTC.

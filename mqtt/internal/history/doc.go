@@ -14,11 +14,10 @@
 // The files are:
 //
 //	set.go        appending, and pending commits
-//	time.go       timestamps, messages from peers, and a clock that was ahead
+//	time.go       timestamps, and a clock that was ahead
 //	records.go    segments and the storage format
 //	reader.go     queries, and the last messages of each topic
 //	iterator.go   merging segments in time order
-//	index.go      finding duplicates while fetching from a peer
 //	retention.go  limits, compaction and deletion
 //	usage.go      the size of each tenant's messages
 package history

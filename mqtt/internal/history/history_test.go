@@ -32,7 +32,7 @@ func newSet(t *testing.T, b bucket.Bucket, config Config) *Set {
 func begin(t *testing.T, hs *Set, payload string) (commit func()) {
 	t.Helper()
 	h := hs.Match(payload[:1])
-	r := h.Append(nil, &Message{Topic: payload[:1], Payload: []byte(payload)}, Provenance{})
+	r := h.Append(nil, &Message{Topic: payload[:1], Payload: []byte(payload)})
 	return func() {
 		err := hs.opts.Bucket.Update(t.Context(), func(w bucket.Writer) { w.Put(r.Key, r.Value) })
 		h.Committed(r.Key, int64(len(r.Key)+len(r.Value)), err == nil)
@@ -138,8 +138,8 @@ func TestRecordFormat(t *testing.T) {
 	}
 	for _, tc := range []struct{ name, got, want string }{
 		{"key", h.messageKey(1<<52, "a/b", 1<<52+1), "h\x00m\x00\x10\x00\x00\x00\x00\x00\x00a/b\x00\x00\x10\x00\x00\x00\x00\x00\x01"},
-		{"local", string(h.encode(nil, m, Provenance{})), "\x05\x00\x00\x03pub\x02\x01\x01hi"},
-		{"copied", string(h.encode(nil, m, Provenance{Member: "m2", Time: 1000, Copied: true})), "\x1d\x00\x00\x03pub\x02\x01\x01\xe8\a\x02m2hi"},
+		{"local", string(h.encode(nil, m, 0)), "\x05\x00\x00\x03pub\x02\x01\x01hi"},
+		{"corrected", string(h.encode(nil, m, 1000)), "\x0d\x00\x00\x03pub\x02\x01\x01\xe8\a\x00hi"},
 		{"totals", string(totals), "\x81\x80\x80\x80\x80\x80\x80\x08\xe8\x07\x02\x51\x01"},
 	} {
 		if tc.got != tc.want {

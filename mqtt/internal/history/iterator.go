@@ -10,7 +10,7 @@ import (
 )
 
 // mergeIterator merges segments into pages, ordered by the reader's positions. Segments overlap in time if
-// they belong to different histories, or hold late messages from a peer. So the iterator tracks the next
+// they belong to different histories, or hold late messages. So the iterator tracks the next
 // position in each, and rescans a segment only if that position falls on the current page.
 type mergeIterator struct {
 	reader       *Reader
@@ -25,7 +25,6 @@ type iterMode byte
 
 const (
 	inOrder      iterMode = iota
-	keysInOrder           // in order, without message bodies
 	keysBackward          // newest first, without message bodies
 )
 
@@ -37,23 +36,24 @@ type span struct {
 	preloaded  bool
 }
 
-// Entry is a message on a page. Its Time and Member identify it.
+// Entry is a message on a page.
 type Entry struct {
 	Position Time // its place in the reader's order; within an iterator, its step
 	Time     Time
 	Topic    string
-	Member   string // where it was published
 
-	value []byte // a copy of its record's value; nil if the iterator omits bodies
-	span  *span
+	member string // see flagOwnTime
+	value  []byte // a copy of its record's value; nil if the iterator omits bodies
+	span   *span
 }
 
 // Message decodes the message. The caller may keep it.
 func (m *Entry) Message() Message {
-	h, r := m.span.history, storedMessage{member: m.Member}
+	h, r := m.span.history, storedMessage{member: m.member}
 	r.parseValue(h, m.value) // it was valid when it was scanned
 	decoded := Message{Topic: m.Topic, Payload: slices.Clip(r.payload), Properties: r.properties, Publisher: string(r.origin)}
-	decoded.SetFlags(r.flags)
+	decoded.QoS = min(r.flags&flagQoSMask, 2)
+	decoded.Retain = r.flags&flagRetain != 0
 	if r.expires != 0 {
 		decoded.Expires = h.owner.opts.Clock.Restored(r.expires)
 	}
@@ -75,7 +75,7 @@ func (m *Entry) compare(other *Entry) int {
 	if m.Position != other.Position {
 		return cmp.Compare(m.Position, other.Position)
 	}
-	return strings.Compare(m.Member, other.Member)
+	return strings.Compare(m.member, other.member)
 }
 
 func (r *Reader) newIterator(after, until Time, mode iterMode) *mergeIterator {
@@ -208,7 +208,7 @@ func (it *mergeIterator) scan(ctx context.Context, s *span, page *pageBuilder) e
 		case step > page.until:
 			s.next = min(s.next, step)
 		default:
-			e := Entry{Position: step, Time: record.time, Topic: record.topic, Member: record.member, span: s}
+			e := Entry{Position: step, Time: record.time, Topic: record.topic, member: record.member, span: s}
 			if it.mode == inOrder {
 				e.value = bytes.Clone(record.value)
 			}
@@ -238,11 +238,11 @@ func (p *pageBuilder) add(m Entry) {
 	}
 }
 
-// truncate sorts the messages and keeps those that fit, at least one. It removes duplicates that a peer sent
-// twice, and never splits messages with the same step.
+// truncate sorts the messages and keeps those that fit, at least one. It removes duplicates that a member has
+// stored, and never splits messages with the same step.
 func (p *pageBuilder) truncate() {
 	slices.SortFunc(p.messages, func(a, b Entry) int { return a.compare(&b) })
-	p.messages = slices.CompactFunc(p.messages, func(a, b Entry) bool { return a.Member != "" && a.compare(&b) == 0 })
+	p.messages = slices.CompactFunc(p.messages, func(a, b Entry) bool { return a.member != "" && a.compare(&b) == 0 })
 	p.bytes = 0
 	for i, m := range p.messages {
 		if p.bytes >= PageBytes && m.Position != p.messages[i-1].Position {

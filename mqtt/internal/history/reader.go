@@ -16,13 +16,12 @@ import (
 // Reader reads the messages that match a filter. It is not safe for concurrent use.
 //
 // It returns messages in order of their position. For a message recorded before the reader began, that is its
-// time. For a later one it is its sequence timestamp, the order in which a live subscriber sees it, because the message
-// may still have been in transit from a peer when the reader passed its time.
+// time. For a later one it is its sequence timestamp, the order in which a live subscriber sees it, because the reader
+// may already have passed its time.
 type Reader struct {
 	owner     *Set
 	sources   []*History
 	filter    string // "" for all topics
-	Member    string // only messages published at this member; "" for all
 	StartedAt Time
 	iter      *mergeIterator // the iterator that produced the last page
 
@@ -132,10 +131,10 @@ func (r *Reader) scan(ctx context.Context, h *History, seg, after Time, f func(*
 	})
 }
 
-// matches reports whether the reader selects a record. A copy fetched from a peer after the reader began is
+// matches reports whether the reader selects a record. A copy that a member fetched after the reader began is
 // skipped, since it is not a live message.
 func (r *Reader) matches(record *storedMessage) bool {
-	return (record.at <= r.StartedAt || record.flags&flagCopied == 0) && (r.Member == "" || r.Member == record.member) &&
+	return (record.at <= r.StartedAt || record.flags&flagCopied == 0) &&
 		(r.filter == "" || topics.Match(r.filter, record.topic)) && r.isInPart(record.topic) && r.isInTail(record)
 }
 

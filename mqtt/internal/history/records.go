@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
@@ -37,11 +38,11 @@ const (
 	minimumSegments = 16
 )
 
-// A message is late if it arrives from a peer more than lateness after its time. Late messages go to separate
+// A message is late if its sequence timestamp is more than lateness after its time. Late messages go to separate
 // segments, so that they expire on time. So two segments can be open at once, but only among the last
 // openSegments.
 const (
-	lateness     = clockLead
+	lateness     = Time(time.Minute / time.Microsecond)
 	openSegments = 4
 )
 
@@ -132,9 +133,11 @@ func (h *History) parseKey(key string) (seg Time, topic string, at Time, ok bool
 const (
 	flagQoSMask = 3
 	flagRetain  = 4
-	// See Provenance for these two.
-	flagForeign = 8
-	flagCopied  = 16
+	// flagOwnTime means that the record has a time apart from its sequence timestamp, and the name of a member. The name is
+	// empty if the time is from correctTime.
+	flagOwnTime = 8
+	// flagCopied marks a message that a member has fetched from another one. It is only read, never written.
+	flagCopied = 16
 )
 
 // Message is a message that is appended to a history or read from one.
@@ -148,29 +151,23 @@ type Message struct {
 	Expires    clock.Instant // 0 means never
 }
 
-// Flags encodes QoS and Retain as a number.
-func (m *Message) Flags() byte {
+// encode appends the value of a message's record. corrected is the result of correctTime.
+func (h *History) encode(dst []byte, m *Message, corrected Time) []byte {
+	flags := m.QoS
 	if m.Retain {
-		return m.QoS | flagRetain
+		flags |= flagRetain
 	}
-	return m.QoS
-}
-
-// SetFlags is the inverse of Flags. It ignores other bits.
-func (m *Message) SetFlags(flags byte) {
-	m.QoS, m.Retain = min(flags&flagQoSMask, 2), flags&flagRetain != 0
-}
-
-// encode appends the value of a message's record.
-func (h *History) encode(dst []byte, m *Message, from Provenance) []byte {
+	if corrected != 0 {
+		flags |= flagOwnTime
+	}
 	var expires int64
 	if m.Expires != 0 {
 		expires = h.owner.opts.Clock.Stored(m.Expires)
 	}
-	dst = bucket.AppendField(append(dst, m.Flags()|from.flags()), m.Topic[len(keyPart(m.Topic)):])
+	dst = bucket.AppendField(append(dst, flags), m.Topic[len(keyPart(m.Topic)):])
 	dst = bucket.AppendField(bucket.AppendField(binary.AppendUvarint(dst, uint64(expires)), m.Publisher), m.Properties)
-	if from.hasTime() {
-		dst = bucket.AppendField(binary.AppendUvarint(dst, uint64(from.Time)), from.Member)
+	if corrected != 0 {
+		dst = bucket.AppendField(binary.AppendUvarint(dst, uint64(corrected)), "")
 	}
 	return append(dst, m.Payload...)
 }
@@ -181,7 +178,7 @@ type storedMessage struct {
 	size                        int64
 	at, time                    Time
 	topic                       string
-	member                      string // where it was published
+	member                      string // see flagOwnTime
 	flags                       byte
 	expires                     int64 // in stored form, see clock.Clock.Stored
 	value                       []byte
@@ -205,8 +202,8 @@ func (r *storedMessage) parseValue(h *History, value []byte) (ok bool) {
 		r.topic += string(rest)
 	}
 	r.expires, r.origin, r.properties = fields.Number(), fields.Field(), fields.Field()
-	if r.flags&flagForeign == 0 {
-		r.time, r.member = r.at, h.owner.opts.Member
+	if r.flags&flagOwnTime == 0 {
+		r.time, r.member = r.at, ""
 	} else {
 		r.time = min(r.at, Time(fields.Number()))
 		if member := fields.Field(); r.member != string(member) {

@@ -31,8 +31,6 @@ type Options struct {
 	// AllowWarning rate-limits the warnings that can repeat.
 	AllowWarning func() bool
 
-	// Member is the name of this server among members, or "" if it is standalone.
-	Member string
 	// MaximumTopics limits the topics for which one reader finds the last messages.
 	MaximumTopics func() int
 	// MemoryBudget is the server's budget, of which readers may use half; 0 means no limit.
@@ -67,7 +65,6 @@ type Set struct {
 	writeSlot chan struct{} // semaphore held while segments are sealed, trimmed or deleted
 	wake      chan struct{} // capacity 1; signals that a segment was closed
 	deletions atomic.Int64  // counts deletions; pages read before one must be read again
-	unstored  atomic.Int64  // counts the messages whose commit failed
 	tailBytes atomic.Int64  // sum of all tailMemory
 
 	mu         sync.Mutex
@@ -154,45 +151,40 @@ func (hs *Set) Match(topic string) *History {
 
 // Record is an encoded message that has its place in a history.
 type Record struct {
-	Key   string
-	Value []byte
-	At    Time       // its sequence timestamp
-	From  Provenance // as passed to Append, or with a corrected time
+	Key       string
+	Value     []byte
+	At        Time // its sequence timestamp
+	Published Time // its time, which is before At if the clock was far ahead
 }
 
 // Append gives a message the next sequence timestamp, and encodes it into dst, which must be empty. The caller
 // must write the record and then call Committed; readers wait until it has. m is not kept.
-func (h *History) Append(dst []byte, m *Message, from Provenance) Record {
-	if from.Member == "" {
-		from = h.owner.correctTime()
-	}
-	value := h.encode(dst, m, from)
-	seg, at := h.allocate(m.Topic, int64(h.keySize(m.Topic)+len(value)), from)
-	return Record{Key: h.messageKey(seg, m.Topic, at), Value: value, At: at, From: from}
+func (h *History) Append(dst []byte, m *Message) Record {
+	corrected := h.owner.correctTime()
+	value := h.encode(dst, m, corrected)
+	seg, at, published := h.allocate(m.Topic, int64(h.keySize(m.Topic)+len(value)), corrected)
+	return Record{Key: h.messageKey(seg, m.Topic, at), Value: value, At: at, Published: published}
 }
 
 // allocate assigns a segment and a sequence timestamp to a message. The sequence timestamp is pending until Committed is called.
-func (h *History) allocate(topic string, size int64, from Provenance) (seg, at Time) {
+func (h *History) allocate(topic string, size int64, corrected Time) (seg, at, published Time) {
 	hs := h.owner
 	now := TimeOf(hs.opts.Clock.WallNow())
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
-	hs.last = max(hs.last+1, now, from.lowerBound(now))
+	hs.last = max(hs.last+1, now)
 	hs.pending = append(hs.pending, pendingAppend{at: hs.last})
-	published := from.TimeOf(hs.last)
+	published = min(hs.last, cmp.Or(corrected, MaxTime))
 	open := h.segmentLocked(hs.last, published)
 	open.count(hs.last, published, size)
 	hs.usage.Add(topic, size)
-	return open.first, hs.last
+	return open.first, hs.last, published
 }
 
 // Committed reports the result of writing a record from Append. size is the length of its key and value.
 func (h *History) Committed(key string, size int64, stored bool) {
 	hs := h.owner
 	seg, topic, at, _ := h.parseKey(key)
-	if !stored {
-		hs.unstored.Add(1)
-	}
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	if stored {
@@ -265,9 +257,6 @@ func (hs *Set) acquire(ctx context.Context, slots chan struct{}) error {
 		return hs.opts.ErrClosed
 	}
 }
-
-// Failures returns the number of messages whose commit has failed.
-func (hs *Set) Failures() int64 { return hs.unstored.Load() }
 
 // Deletions returns the number of calls to Delete that have finished. Pages that were read before it changed may
 // contain deleted messages.

@@ -75,7 +75,7 @@ func Watcher(t *testing.T, s *mqtttest.Server, filter string) *mqtttest.Client {
 	return WatcherAs(t, s, "watcher", filter)
 }
 
-// WatcherAs is watcher with another ClientID, by which it may be at another member.
+// WatcherAs is watcher with another ClientID.
 func WatcherAs(t *testing.T, s *mqtttest.Server, clientID, filter string) *mqtttest.Client {
 	t.Helper()
 	c := mqtttest.Dial(t, s, CleanConnect(packets.V5, clientID))

@@ -1,8 +1,11 @@
 package testkit
 
 import (
+	"fmt"
 	"net"
 	"os"
+	"os/exec"
+	"strings"
 	"sync"
 	"testing"
 
@@ -59,7 +62,7 @@ var Stored = os.Getenv("LINNET_TEST_STORE") != ""
 // InMemory is a MemoryBudget that no test reaches, for servers without a store in either case.
 const InMemory = 1 << 30
 
-// Main runs a package's tests in the mode that the environment selects: with a store, across members, or through links.
+// Main runs a package's tests in the mode that the environment selects: with a store, or through links.
 func Main(m *testing.M) {
 	if Stored {
 		mqtttest.Prepare = func(t testing.TB, opts *mqtt.Options) {
@@ -73,9 +76,6 @@ func Main(m *testing.M) {
 			opts.Store = store
 		}
 	}
-	if os.Getenv(AcrossMembers) != "" {
-		placeAcrossMembers()
-	}
 	if os.Getenv(ThroughLink) != "" {
 		connectThroughLinks()
 	}
@@ -84,3 +84,31 @@ func Main(m *testing.M) {
 
 // Long reports whether the tests run in their long form, as in "make acceptance".
 var Long = os.Getenv("LINNET_LONG") == "1"
+
+// RunTestsOf runs the tests in some files again, in a process with another environment variable. There must be at
+// least the given number of them.
+func RunTestsOf(t *testing.T, files []string, least int, variables ...string) {
+	t.Helper()
+	var names []string
+	for _, file := range files {
+		src, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for function := range strings.SplitSeq(string(src), "\nfunc ") {
+			name, _, _ := strings.Cut(function, "(")
+			if strings.HasPrefix(name, "Test") {
+				names = append(names, name)
+			}
+		}
+	}
+	if len(names) < least {
+		t.Errorf("only %d tests were found", len(names))
+	}
+	t.Log(len(names), "tests")
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=10m", fmt.Sprint("-test.short=", testing.Short()), "-test.run=^("+strings.Join(names, "|")+")$")
+	cmd.Env = append(os.Environ(), variables...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

@@ -1,7 +1,6 @@
 package testkit
 
 import (
-	"os"
 	"runtime"
 	"testing"
 	"time"
@@ -13,11 +12,8 @@ import (
 func Advance(d time.Duration) { <-time.After(d) }
 
 // Ages is a long time, or some of it where a server writes to its store every five
-// seconds of it, or a link pings twice a second.
+// seconds of it.
 func Ages(d time.Duration) time.Duration {
-	if os.Getenv(AcrossMembers) != "" {
-		return min(d, 5*time.Minute)
-	}
 	if Stored {
 		return min(d, 12*time.Hour)
 	}

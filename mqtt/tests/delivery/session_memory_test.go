@@ -188,20 +188,6 @@ func TestQueuesOfGroupsAndMembersLeaveOthersServed(t *testing.T) {
 		fill(t, sc.Server)
 		testkit.ReceiveMessages(t, worker, count)
 	})
-	synctest.Test(t, func(t *testing.T) {
-		m := testkit.NewMeshWith(t, func(name string, o *mqtt.Options) {
-			if name == "a" {
-				o.MemoryBudget = budget
-			}
-		}, "a", "b")
-		sub := m.Durable("b", "sub")
-		sub.Subscribe("t/1", 1)
-		m.Wire("a", "b").Cut()
-		fill(t, m.At("a"))
-		m.Wire("a", "b").Restore()
-		testkit.Advance(5 * time.Second)
-		testkit.ReceiveMessages(t, sub, count)
-	})
 }
 
 // A backlog that nearly fills the budget slows down its own publisher. Large and retained messages are still accepted.

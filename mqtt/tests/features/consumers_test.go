@@ -469,15 +469,6 @@ func TestConsumerGroupOfATenant(t *testing.T) {
 	})
 }
 
-func TestConsumerGroupsAreRefusedWithMembers(t *testing.T) {
-	t.Parallel()
-	s := mqtt.New(&mqtt.Options{Members: &mqtt.MembersOptions{Name: "a"}})
-	defer s.Close()
-	if _, err := s.AddConsumerGroup("g", mqtt.ConsumerGroupOptions{Filter: "t"}); !errors.Is(err, mqtt.ErrConsumerGroupWithMembers) {
-		t.Errorf("got %v", err)
-	}
-}
-
 // slowCheck makes the delivery check for t/slow wait until it is closed.
 type slowCheck chan struct{}
 

@@ -139,18 +139,6 @@ func TestOutcomesOfDeniedMessages(t *testing.T) {
 	})
 }
 
-func TestOutcomesAndPurgesAreRefusedWithMembers(t *testing.T) {
-	t.Parallel()
-	s := mqtt.New(&mqtt.Options{Members: &mqtt.MembersOptions{Name: "a"}})
-	defer s.Close()
-	_, ofPurge := s.PurgeQueue(t.Context(), "d", "")
-	for _, err := range []error{ofPurge, new(testkit.OutcomeRule).Attach(s)} {
-		if err == nil || !strings.Contains(err.Error(), "member") {
-			t.Errorf("got %v", err)
-		}
-	}
-}
-
 // The device connects while its previous session is still being emptied, and then the server crashes.
 func TestOutcomesOfASessionThatIsReplacedWhileItEnds(t *testing.T) {
 	t.Parallel()

@@ -21,7 +21,7 @@ func TestByteStreams(t *testing.T) {
 	for _, network := range []string{"tcp", "unix"} {
 		t.Run(network, func(t *testing.T) {
 			s := mqtttest.NewServer(t)
-			here, there := listenOn(t, s, network, "here"), listenOn(t, testkit.OfPublishers(t, s), network, "there")
+			here, there := listenOn(t, s, network, "here"), listenOn(t, s, network, "there")
 			for _, v := range []packets.Version{packets.V311, packets.V5} {
 				c, pub := dialStream(t, network, here, testkit.CleanConnect(v, "c")), dialStream(t, network, there, testkit.CleanConnect(v, "pub"))
 				c.Subscribe("t", 0)

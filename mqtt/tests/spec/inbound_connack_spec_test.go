@@ -91,7 +91,7 @@ func TestRefusedConnect(t *testing.T) {
 			}
 			testkit.RefusedOnce(t, s, code)
 			testkit.ExpectNothing(t, w)
-			if n := clientsTotal(s); n != 1 {
+			if n := s.Stats().ClientsTotal; n != 1 {
 				t.Errorf("%v: %d clients are known, want the watcher", code, n)
 			}
 		}

@@ -176,7 +176,7 @@ func TestIllFormedConnect(t *testing.T) {
 			wantRefusal(t, v, tt.name, got, packets.ErrMalformedPacket)
 			testkit.RefusedOnce(t, s, packets.ErrMalformedPacket)
 			testkit.ExpectNothing(t, w)
-			if n := clientsTotal(s); n != 1 {
+			if n := s.Stats().ClientsTotal; n != 1 {
 				t.Errorf("%s: the server knows %d clients, want the watcher alone", tt.name, n)
 			}
 		}

@@ -222,11 +222,10 @@ func TestReplacingLosesNothing(t *testing.T) {
 		c.Subscribe("t", 1)
 		const n = 300
 		done := make(chan error, 1)
-		from := testkit.OfPublishers(t, s)
 		go func() {
 			defer close(done)
 			for i := range n {
-				if err := from.Publish("t", []byte{byte(i), byte(i >> 8)}, false, 1); err != nil {
+				if err := s.Publish("t", []byte{byte(i), byte(i >> 8)}, false, 1); err != nil {
 					done <- err
 				}
 			}

@@ -55,7 +55,7 @@ func TestIdentifiersOfBothDirectionsIn31(t *testing.T) {
 		s := mqtttest.NewServer(t)
 		c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V31, "c"))
 		c.Subscribe("t", 1)
-		testkit.Publish(t, testkit.OfPublishers(t, s), "t", "1", 1, false)
+		testkit.Publish(t, s, "t", "1", 1, false)
 		got := mqtttest.Expect[*packets.Publish](c)
 		c.Send(&packets.Publish{Topic: "t", Payload: []byte("2"), QoS: 2, PacketID: got.PacketID})
 		mqtttest.Expect[*packets.Publish](c)
@@ -94,8 +94,8 @@ func TestSubackIn31(t *testing.T) {
 		if ack.PacketID != 300 || !slices.Equal(ack.Codes, []packets.Code{2, 1, 0, 2}) {
 			t.Errorf("SUBACK %d with %v", ack.PacketID, ack.Codes)
 		}
-		testkit.Publish(t, testkit.OfPublishers(t, s), "secret", "x", 1, false)
-		testkit.Publish(t, testkit.OfPublishers(t, s), "b", "x", 1, false)
+		testkit.Publish(t, s, "secret", "x", 1, false)
+		testkit.Publish(t, s, "b", "x", 1, false)
 		testkit.WantMessage(t, c, "b", "x")
 		if n := s.Stats().Refused[packets.ErrNotAuthorized.String()]; n != 1 {
 			t.Errorf("%d refusals are counted, want 1", n)
@@ -124,7 +124,7 @@ func TestGrantedQoSIn31(t *testing.T) {
 		c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V31, "c"))
 		c.Subscribe("t", granted)
 		for published := range byte(3) {
-			testkit.Publish(t, testkit.OfPublishers(t, s), "t", "x", published, false)
+			testkit.Publish(t, s, "t", "x", published, false)
 			if got := c.Message(); got.QoS != min(granted, published) {
 				t.Errorf("published with QoS %d, granted %d, got %d", published, granted, got.QoS)
 			}
@@ -143,13 +143,12 @@ func TestUnsubscribeIn31(t *testing.T) {
 		if ack := mqtttest.Expect[*packets.Unsuback](c); int(ack.PacketID) != i+1 {
 			t.Errorf("UNSUBACK %d, want %d", ack.PacketID, i+1)
 		}
-		testkit.Publish(t, testkit.OfPublishers(t, s), "a/b", filter, 0, false)
+		testkit.Publish(t, s, "a/b", filter, 0, false)
 		testkit.WantMessage(t, c, "a/b", filter)
 	}
 	c.Send(&packets.Unsubscribe{PacketID: 9, Filters: []string{"a/+"}})
 	mqtttest.Expect[*packets.Unsuback](c)
-	testkit.Publish(t, testkit.OfPublishers(t, s), "a/b", "x", 0, false)
-	awaitArrival(t, s)
+	testkit.Publish(t, s, "a/b", "x", 0, false)
 	c.Send(&packets.Pingreq{})
 	mqtttest.Expect[*packets.Pingresp](c)
 }

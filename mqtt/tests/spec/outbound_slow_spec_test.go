@@ -178,20 +178,18 @@ func TestRetainedMessagesLeaveRoomForLiveOnes(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClientWritesPending: 64 << 10}})
 		const retained, live = 100, 10
 		for i := range retained {
-			if err := testkit.OfPublishers(t, s).Publish("r/"+string(rune('a'+i)), make([]byte, 4<<10), true, 0); err != nil {
+			if err := s.Publish("r/"+string(rune('a'+i)), make([]byte, 4<<10), true, 0); err != nil {
 				t.Fatal(err)
 			}
-			awaitArrival(t, s)
 		}
 		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("t", 0)
 		c.Subscribe("r/#", 0)
 		for range live {
-			if err := testkit.OfPublishers(t, s).Publish("t", []byte("live"), false, 0); err != nil {
+			if err := s.Publish("t", []byte("live"), false, 0); err != nil {
 				t.Fatal(err)
 			}
 		}
-		awaitArrival(t, s)
 		if got := s.Stats().MessagesDropped; got != 0 {
 			t.Errorf("%d messages were dropped", got)
 		}

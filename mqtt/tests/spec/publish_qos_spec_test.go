@@ -62,7 +62,7 @@ func TestIdentifiersInUseAreSkipped(t *testing.T) {
 	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	c.Subscribe("t", 2)
 	send := func(qos byte) {
-		if err := testkit.OfPublishers(t, s).Publish("t", nil, false, qos); err != nil {
+		if err := s.Publish("t", nil, false, qos); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -242,7 +242,7 @@ func TestExpiryDoesNotBreakTheFlow(t *testing.T) {
 func TestIdentifierIsFreeAfterRefusal(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	hookPublishers(t, s, refuseBad{})
+	addHook(t, s, refuseBad{})
 	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	c.Subscribe("t", 2)
 	pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
@@ -276,7 +276,7 @@ func TestSameIdentifiersBothWays(t *testing.T) {
 		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("in", 2)
 		for i := range 4 {
-			if err := testkit.OfPublishers(t, s).Publish("in", []byte{byte(i)}, false, byte(1+i%2)); err != nil {
+			if err := s.Publish("in", []byte{byte(i)}, false, byte(1+i%2)); err != nil {
 				t.Fatal(err)
 			}
 			got := mqtttest.Expect[*packets.Publish](c)

@@ -19,14 +19,12 @@ func TestManyRetainedMessages(t *testing.T) {
 	s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
 		MaximumInflight: 20, MaximumClientWritesPending: 256 << 10, MaximumQueueMessages: n,
 	}})
-	from := testkit.OfPublishers(t, s)
 	topic := func(i int) string { return fmt.Sprint("r/", i%100, "/", i) }
 	for i := range n {
-		if err := from.Publish(topic(i), []byte("old"), true, 1); err != nil {
+		if err := s.Publish(topic(i), []byte("old"), true, 1); err != nil {
 			t.Fatal(err)
 		}
 	}
-	awaitArrival(t, s)
 	round := 0
 	for _, v := range []packets.Version{packets.V311, packets.V5} {
 		for qos := range byte(2) {
@@ -37,7 +35,7 @@ func TestManyRetainedMessages(t *testing.T) {
 			go func() {
 				var err error
 				for i := 0; i < n && err == nil; i += 97 {
-					err = from.Publish(topic(i), []byte(value), true, 1)
+					err = s.Publish(topic(i), []byte(value), true, 1)
 				}
 				replaced <- err
 			}()
@@ -63,7 +61,6 @@ func TestManyRetainedMessages(t *testing.T) {
 			if err := <-replaced; err != nil {
 				t.Fatal(err)
 			}
-			awaitArrival(t, s)
 			for quiet := false; !quiet; { // PINGRESP overtakes what waits for room in the window
 				quiet = true
 				c.Send(&packets.Pingreq{})
@@ -112,7 +109,7 @@ func TestRetainedAtTheMomentOfSubscribe(t *testing.T) {
 	t.Parallel()
 	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		hookPublishers(t, s, &subscribeAmid{s.Server})
+		addHook(t, s, &subscribeAmid{s.Server})
 		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Publish("t", "old", 1, true)
@@ -159,9 +156,6 @@ func TestRetainedStoredWhileSubscribing(t *testing.T) {
 				}))
 				before := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "before"))
 				before.Subscribe("a/+", 2)
-				if testkit.OfPublishers(t, s) != s { // that member must know the filter: no SUBACK may wait for the link that the hook holds up
-					mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "earlier")).Subscribe("a/b", 0)
-				}
 				both := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "both"))
 				both.SubscribeWith(packets.Properties{SubscriptionIDs: []uint32{1}}, packets.Subscription{Filter: "a/#", QoS: 2})
 				during := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "during"))

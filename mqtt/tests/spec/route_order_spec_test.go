@@ -208,13 +208,13 @@ func TestNewMessageStaysBehindTheQueue(t *testing.T) {
 		var s *mqtttest.Server
 		var once sync.Once
 		s = mqtttest.NewServer(t, testkit.FnQosPublish(func(*mqtt.Client, *packets.Publish, time.Time, int) {
-			once.Do(func() { publishAcross(t, s, "t", "late") })
+			once.Do(func() { publishInline(t, s, "t", "late") })
 		}))
 		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		c.Subscribe("t", 1)
 		c.Disconnect(packets.CodeSuccess)
 		for i := range queued {
-			publishAcross(t, s, "t", strconv.Itoa(i))
+			publishInline(t, s, "t", strconv.Itoa(i))
 		}
 		c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		for i := range queued {
@@ -241,18 +241,18 @@ func TestNewMessageStaysBehindOneThatMemoryHeldUp(t *testing.T) {
 		hog.Subscribe("hog", 1)
 		large := string(make([]byte, 64<<10)) // a smaller window may always grow
 		for _, payload := range []string{"first", large, "third"} {
-			publishAcross(t, s, "t", payload)
+			publishInline(t, s, "t", payload)
 		}
 		first, second := testkit.ExpectPublish(t, c, "first"), testkit.ExpectPublish(t, c, large)
 		for range 3 { // two are in flight, one waits
-			publishAcross(t, s, "hog", string(make([]byte, 1<<20)))
+			publishInline(t, s, "hog", string(make([]byte, 1<<20)))
 		}
 		testkit.Advance(time.Second)
 		c.Send(&packets.Puback{PacketID: first.PacketID})
 		testkit.ExpectNothing(t, c)
 		hog.Close()
 		testkit.Advance(time.Second)
-		publishAcross(t, s, "t", "fourth")
+		publishInline(t, s, "t", "fourth")
 		testkit.ExpectNothing(t, c)
 		c.Send(&packets.Puback{PacketID: second.PacketID})
 		testkit.ExpectMessages(t, c, "third", "fourth")

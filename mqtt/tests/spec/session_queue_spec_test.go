@@ -123,14 +123,13 @@ func TestRejectPublish(t *testing.T) {
 				pub := mqtttest.Dial(t, s, testkit.DurableConnect(v, "pub"))
 				pub.Publish("t", "fits", 1, false)
 				testkit.ExpectMessages(t, other, "fits")
-				letMembersTell()
 				refused := &packets.Publish{Topic: "t", Payload: []byte("refused"), QoS: qos, PacketID: 9, Retain: true}
 				pub.Send(refused)
 				pub = testkit.ExpectRejected(t, s, pub, v, qos)
 				other.Ping()
 				other.Subscribe("t", 0) // no retained message
 				other.Ping()
-				if got := testkit.OfPublishers(t, s).Stats().Dropped["queue_full"]; got != 1 {
+				if got := s.Stats().Dropped["queue_full"]; got != 1 {
 					t.Errorf("%d dropped, want 1", got)
 				}
 				pub.Publish("elsewhere", "free", 1, false)
@@ -140,7 +139,6 @@ func TestRejectPublish(t *testing.T) {
 				testkit.ExpectMessages(t, other, "zero")
 				c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 				testkit.ExpectMessages(t, c, "fits")
-				letMembersTell()
 				refused.Dup = true
 				pub.Send(refused) // now there is room
 				testkit.ExpectMessages(t, c, "refused")
@@ -165,7 +163,6 @@ func TestRejectPublishForSharedSubscription(t *testing.T) {
 		}
 		pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 		for i, want := range []packets.Code{packets.CodeSuccess, packets.CodeSuccess, packets.ErrQuotaExceeded} {
-			letMembersTell()
 			pub.Send(&packets.Publish{Topic: "t", Payload: []byte{byte(i)}, QoS: 1, PacketID: uint16(i + 1)})
 			if ack := mqtttest.Expect[*packets.Puback](pub); ack.Code != want {
 				t.Errorf("message %d: PUBACK %v, want %v", i, ack.Code, want)

@@ -129,8 +129,7 @@ func TestNothingIsLostAtATakeOver(t *testing.T) {
 	t.Parallel()
 	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		var s *mqtttest.Server
-		s = mqtttest.NewServer(t, &inTheGap{publish: func() { publishAcross(t, s, "t", "in the gap") }})
-		testkit.OfPublishers(t, s) // so that the hook need not start it
+		s = mqtttest.NewServer(t, &inTheGap{publish: func() { publishInline(t, s, "t", "in the gap") }})
 		old := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		old.Subscribe("t", 1)
 		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
@@ -149,11 +148,10 @@ func TestStreamAcrossTakeOvers(t *testing.T) {
 		c.Subscribe("t", 1)
 		const n = 2000
 		published := make(chan error, 1)
-		from := testkit.OfPublishers(t, s)
 		go func() {
 			var err error
 			for i := 0; i < n && err == nil; i++ {
-				err = from.Publish("t", []byte{byte(i), byte(i >> 8)}, false, 1)
+				err = s.Publish("t", []byte{byte(i), byte(i >> 8)}, false, 1)
 			}
 			published <- err
 		}()

@@ -70,8 +70,8 @@ func TestCleanStartDiscards(t *testing.T) {
 		if ack := mqtttest.Expect[*packets.Pubcomp](c); v == packets.V5 && ack.Code != packets.ErrPacketIDNotFound {
 			t.Errorf("PUBCOMP with %v: the server remembers the packet identifier", ack.Code)
 		}
-		if st := s.Stats(); clientsTotal(s) != 2 || st.Queued != 0 || st.Subscriptions != 0 {
-			t.Errorf("%d clients, %d messages, %d subscriptions are left", clientsTotal(s), st.Queued, st.Subscriptions)
+		if st := s.Stats(); s.Stats().ClientsTotal != 2 || st.Queued != 0 || st.Subscriptions != 0 {
+			t.Errorf("%d clients, %d messages, %d subscriptions are left", s.Stats().ClientsTotal, st.Queued, st.Subscriptions)
 		}
 	})
 }
@@ -184,7 +184,7 @@ func TestTakeover(t *testing.T) {
 					testkit.WantMessage(t, c, "t", "x")
 				}
 				testkit.ExpectNothing(t, c)
-				if n := clientsTotal(s); n != 2 {
+				if n := s.Stats().ClientsTotal; n != 2 {
 					t.Errorf("%d clients, want 2", n)
 				}
 			}
@@ -205,12 +205,11 @@ func TestTakeoverLosesNothing(t *testing.T) {
 	testkit.InVersions(t, testkit.VersionsSince311, func(t *testing.T, v packets.Version) {
 		hook := new(sentHook)
 		s := mqtttest.NewServer(t, hook)
-		testkit.OfPublishers(t, s) // so that the hook need not start it
 		published := 0
 		hook.f = func(cl *mqtt.Client, pk packets.Packet) {
 			if pk.Type() == packets.TypeDisconnect {
 				published++
-				publishAcross(t, s, "t", "between")
+				publishInline(t, s, "t", "between")
 			}
 		}
 		old := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))

@@ -341,11 +341,10 @@ func TestSharedStreamWhileMembersComeAndGo(t *testing.T) {
 		b := mqtttest.Dial(t, s, testkit.DurableConnect(v, "b"))
 		b.Subscribe("$share/g/t", 1)
 		published := make(chan error, 1)
-		from := testkit.OfPublishers(t, s)
 		go func() {
 			var err error
 			for i := 0; i < n && err == nil; i++ {
-				err = from.Publish("t", []byte(fmt.Sprint(i)), false, 1)
+				err = s.Publish("t", []byte(fmt.Sprint(i)), false, 1)
 			}
 			published <- err
 		}()
@@ -384,7 +383,6 @@ func TestSharedSubscriptionWithoutMembers(t *testing.T) {
 			c.Send(&packets.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/t"}})
 			mqtttest.Expect[*packets.Unsuback](c)
 		}
-		letMembersTell()
 		x.pub.Send(&packets.Publish{Topic: "t", QoS: 1, PacketID: 1})
 		if ack := mqtttest.Expect[*packets.Puback](x.pub); ack.Code != packets.CodeNoMatchingSubscribers {
 			t.Errorf("PUBACK with %v", ack.Code)

@@ -6,17 +6,16 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
-// Members compare the times of a client's CONNECTs to decide which of its Wills is valid, and whether it has
-// discarded a session. With tenants, that time decides whether an operator's Will is older than its topic's tenant.
+// With tenants, the time of an operator's CONNECT decides whether its Will is older than its topic's tenant.
 // A session's record has no room for it, so it is stored beside the record.
 
 // connectsNotebook stores the time of the latest CONNECT, keyed by the number of a session or of a Will's
-// record.
+// record. Its name is part of the stored format.
 const connectsNotebook = "members/connects"
 
 // storesConnectTime reports whether the store may have the time of a client's CONNECT.
 func (s *Server) storesConnectTime(clientID string) bool {
-	return s.members != nil || s.tenants != nil && s.tenants.ofClient(clientID) == nil
+	return s.tenants != nil && s.tenants.ofClient(clientID) == nil
 }
 
 // putConnectTime adds a time in microseconds since 1970 to a transaction, or its deletion for 0.
@@ -32,36 +31,20 @@ func putConnectTime(tx StoreTx, number uint64, at int64) {
 	notes.PutNote(connectsNotebook, note)
 }
 
-// saveConnectTime stores s.connectedAt. It has its own transaction, so that a full store refuses nothing else
+// saveConnectTime stores when c connected. It has its own transaction, so that a full store refuses nothing else
 // because of it. s.mu is held.
-func (s *session) saveConnectTime() {
+func (s *session) saveConnectTime(c *Client) {
 	server := s.server
-	isNeeded := s.backlog != nil && (server.members != nil || s.backlog.will != nil) && server.storesConnectTime(s.clientID)
+	isNeeded := s.backlog != nil && s.backlog.will != nil && server.storesConnectTime(s.clientID)
 	if isNeeded && !s.ended && !server.storeRefuses() {
 		tx := server.options.Store.Begin()
-		putConnectTime(tx, s.backlog.sessionID, s.connectedAt)
+		putConnectTime(tx, s.backlog.sessionID, clock.Microseconds(c.connectedAt))
 		server.commitLazily(tx)
 	}
 }
 
-// storesMergeState reports whether a CONNECT or UNSUBSCRIBE may store something even if it leaves the session unchanged.
-// A member needs connect times and conflict records to merge sessions.
-func (s *Server) storesMergeState() bool { return s.members != nil }
-
-// connectTimes are the stored times, by number.
-type connectTimes map[uint64]int64
-
-// loadConnectTimes reads the times that an earlier run stored.
-func (s *Server) loadConnectTimes() (connectTimes, error) {
-	if s.members == nil && s.tenants == nil {
-		return nil, nil
-	}
-	return s.loadNumbers(connectsNotebook)
-}
-
-// restoreConnectTimes gives the times to the sessions and pending Wills that were loaded, and deletes the others. Release
-// 0.3.0 stores none, so its sessions keep the time at which their connections ended.
-func (s *Server) restoreConnectTimes(all connectTimes, sessions map[uint64]*session) {
+// restoreConnectTimes gives the times to the sessions and pending Wills that were loaded, and deletes the others.
+func (s *Server) restoreConnectTimes(all map[uint64]int64, sessions map[uint64]*session) {
 	if len(all) == 0 {
 		return
 	}
@@ -95,7 +78,6 @@ func (s *Server) restoreConnectTimes(all connectTimes, sessions map[uint64]*sess
 func (s *session) restoreConnectTime(at int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.connectedAt = at
 	if s.will != nil {
 		s.will.client.connectedAt = clock.FromMicroseconds(at)
 	}
