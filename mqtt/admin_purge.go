@@ -95,6 +95,9 @@ func (s *Server) purgeOne(ctx context.Context, o *PurgeOptions) (PurgeResult, er
 	if err != nil {
 		return PurgeResult{}, err
 	}
+	if IsMemberQueue(o.ClientID) {
+		return PurgeResult{}, errMemberQueue
+	}
 	return sess.purge(ctx, o)
 }
 

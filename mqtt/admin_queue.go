@@ -73,7 +73,7 @@ func (s *Server) clientSession(ctx context.Context, clientID string) (*session, 
 		return nil, ErrServerClosed
 	case sess == nil:
 		return nil, ErrNoSession
-	case !sess.belongsToClient():
+	case !sess.belongsToClient() && !IsMemberQueue(clientID):
 		return nil, errInternalQueue
 	default:
 		return sess, nil

@@ -539,6 +539,11 @@ func (c *Collector) retire() {
 		_, _ = s.deleteSessionOf(c.clientID) // fails only if it was deleted concurrently
 		return
 	}
+	if IsMemberQueue(c.clientID) {
+		s.log.Warn("messages queued for a former member will not be delivered; export them, and then delete the session",
+			"client_id", c.clientID, "messages", pending, "bytes", bytes)
+		return
+	}
 	if strings.HasPrefix(c.clientID, ConsumerGroupPrefix) {
 		s.log.Warn("messages queued for a consumer group that is no longer declared; declare it again with the same filter, or delete its session to discard them",
 			"client_id", c.clientID, "messages", pending, "bytes", bytes)

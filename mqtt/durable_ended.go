@@ -107,7 +107,7 @@ func (s *session) eraseLocked(changes *storeChanges) {
 	s.server.held.release() // a crash could otherwise leave deliveries without their session
 	b, tx := s.backlog, s.server.options.Store.Begin()
 	if s.server.storesConnectTime(s.clientID) {
-		putConnectTime(tx, b.sessionID, 0)
+		putNumber(tx, connectsNotebook, b.sessionID, 0)
 	}
 	if b.reservation != nil {
 		putReservation(tx, b.sessionID, nil)

@@ -223,6 +223,10 @@ func (s *session) addReaders(n int) {
 
 // restoreDelivery converts a stored delivery to its in-memory form.
 func (s *session) restoreDelivery(sd *StoredDelivery) delivery {
+	if IsMemberQueue(s.clientID) {
+		plain, _ := unwrapForwarded(sd) // cleanMemberQueue has deleted those without a message
+		sd = &plain
+	}
 	ref := &sd.Reference
 	d := delivery{subscriptionIDs: ref.IDs, qos: ref.QoS, retain: ref.Retain, seq: ref.Place, msg: s.server.storedMessage(&sd.Body)}
 	d.receivedAt = s.restoredArrival(sd, d.msg.Topic)

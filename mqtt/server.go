@@ -43,7 +43,8 @@ type Server struct {
 	outcomes       outcomeWriter
 	expirer        expirer
 	consumers      consumerGroups
-	tenants        *Tenants // nil without Options.Tenants
+	inMemberQueues atomic.Int64 // the part of stats.spilled; see IsMemberQueue
+	tenants        *Tenants     // nil without Options.Tenants
 	index          filterIndex[uint64, *subscription]
 	watches        watches
 	shares         shares

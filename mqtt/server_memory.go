@@ -165,10 +165,11 @@ func (mb *memoryBudget) atMaximumQueued() bool {
 	return limit > 0 && mb.allQueued() >= limit
 }
 
-// allQueued returns the number of queued messages, excluding those of consumer groups, which have their own limits.
+// allQueued returns the number of queued messages, excluding those of consumer groups, which have their own limits,
+// and those in member queues.
 func (mb *memoryBudget) allQueued() int64 {
 	s := mb.server
-	return s.stats.queued.Load() + s.stats.spilled.Load() - s.consumers.queued.Load()
+	return s.stats.queued.Load() + s.stats.spilled.Load() - s.consumers.queued.Load() - s.inMemberQueues.Load()
 }
 
 // errNoRoomRetained rejects a retained message that would exceed the memory budget.

@@ -158,9 +158,11 @@ func (s *Server) loadStore() error {
 	}
 	var state *StoredState
 	var sessions map[uint64]*session
+	var memberQueues map[uint64]bool
 	retained := 0
 	var expiredTopics []string
 	err = loadParts(s.options.Store, func(rest *StoredState) {
+		memberQueues = detachMemberQueues(rest)
 		state, sessions = rest, s.loadSessions(rest)
 	}, func(body *StoredBody) {
 		retained++
@@ -172,6 +174,7 @@ func (s *Server) loadStore() error {
 		s.unloadSessions(sessions)
 		return fmt.Errorf("load store: %w", err)
 	}
+	cleanupErr := s.cleanUpAfterMembers(memberQueues)
 	s.restoreConnectTimes(connects, sessions)
 	s.restoreReservations(reservations, sessions)
 	s.lastSessionID.Store(max(state.NextSession, 1) - 1)
@@ -195,6 +198,9 @@ func (s *Server) loadStore() error {
 	s.deferredLoad.hasTotals = !state.At.IsZero()
 	restored, expired := len(state.Sessions)-len(s.pendingWills.byID), len(s.deferredLoad.expired) // Serve may change both from here on
 	s.storeLoaded.Store(true)
+	if cleanupErr != nil {
+		s.log.Warn("cannot delete the obsolete records of members; retrying at the next start", "err", cleanupErr)
+	}
 	s.log.Info("restored", "sessions", restored, "expired", expired,
 		"subscriptions", len(state.Subscriptions), "retained", retained, "took", time.Since(start).Round(time.Millisecond))
 	return nil
@@ -210,6 +216,19 @@ func (s *Server) loadNumbers(notebook string) (map[uint64]int64, error) {
 		return true
 	})
 	return all, err
+}
+
+// putNumber adds a record for loadNumbers to a transaction, or its deletion if value is not positive.
+func putNumber(tx StoreTx, notebook string, session uint64, value int64) {
+	notes, ok := tx.(NoteTx)
+	if !ok {
+		return
+	}
+	note := Note{Key: string(binary.BigEndian.AppendUint64(nil, session))}
+	if value > 0 {
+		note.Value = binary.BigEndian.AppendUint64(nil, uint64(value))
+	}
+	notes.PutNote(notebook, note)
 }
 
 // loadForAccess lets an exported accessor see the stored state before Serve. Nothing that loadStore calls may use it.

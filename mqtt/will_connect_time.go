@@ -1,34 +1,17 @@
 package mqtt
 
-import (
-	"encoding/binary"
-
-	"github.com/linnetmq/linnet/mqtt/internal/clock"
-)
+import "github.com/linnetmq/linnet/mqtt/internal/clock"
 
 // With tenants, the time of an operator's CONNECT decides whether its Will is older than its topic's tenant.
 // A session's record has no room for it, so it is stored beside the record.
 
-// connectsNotebook stores the time of the latest CONNECT, keyed by the number of a session or of a Will's
-// record. Its name is part of the stored format.
+// connectsNotebook stores the time of the latest CONNECT, in microseconds since 1970, keyed by the number of a session
+// or of a Will's record. Its name is part of the stored format.
 const connectsNotebook = "members/connects"
 
 // storesConnectTime reports whether the store may have the time of a client's CONNECT.
 func (s *Server) storesConnectTime(clientID string) bool {
 	return s.tenants != nil && s.tenants.ofClient(clientID) == nil
-}
-
-// putConnectTime adds a time in microseconds since 1970 to a transaction, or its deletion for 0.
-func putConnectTime(tx StoreTx, number uint64, at int64) {
-	notes, ok := tx.(NoteTx)
-	if !ok {
-		return
-	}
-	note := Note{Key: string(binary.BigEndian.AppendUint64(nil, number))}
-	if at > 0 {
-		note.Value = binary.BigEndian.AppendUint64(nil, uint64(at))
-	}
-	notes.PutNote(connectsNotebook, note)
 }
 
 // saveConnectTime stores when c connected. It has its own transaction, so that a full store refuses nothing else
@@ -38,7 +21,7 @@ func (s *session) saveConnectTime(c *Client) {
 	isNeeded := s.backlog != nil && s.backlog.will != nil && server.storesConnectTime(s.clientID)
 	if isNeeded && !s.ended && !server.storeRefuses() {
 		tx := server.options.Store.Begin()
-		putConnectTime(tx, s.backlog.sessionID, clock.Microseconds(c.connectedAt))
+		putNumber(tx, connectsNotebook, s.backlog.sessionID, clock.Microseconds(c.connectedAt))
 		server.commitLazily(tx)
 	}
 }
@@ -70,7 +53,7 @@ func (s *Server) restoreConnectTimes(all map[uint64]int64, sessions map[uint64]*
 			continue
 		}
 		tx := s.options.Store.Begin()
-		putConnectTime(tx, number, 0)
+		putNumber(tx, connectsNotebook, number, 0)
 		s.commitLazily(tx)
 	}
 }

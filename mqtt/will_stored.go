@@ -59,7 +59,7 @@ func (s *Server) writeWill(c *Client) {
 		Will: will, Listener: c.listener, Remote: c.Remote(),
 	})
 	if s.storesConnectTime(c.clientID) {
-		putConnectTime(tx, r.number, clock.Microseconds(c.connectedAt))
+		putNumber(tx, connectsNotebook, r.number, clock.Microseconds(c.connectedAt))
 	}
 	s.commitLazily(tx)
 }
@@ -91,7 +91,7 @@ func (s *Server) removeWillRecord(number uint64) {
 	tx := s.options.Store.Begin()
 	tx.DeleteSession(number)
 	if s.tenants != nil {
-		putConnectTime(tx, number, 0)
+		putNumber(tx, connectsNotebook, number, 0)
 	}
 	tx.Commit(StoreLazy, func(err error) {
 		if err != nil { // a canceled Will must not reappear after a restart

@@ -147,3 +147,22 @@ func TestRecordFormat(t *testing.T) {
 		}
 	}
 }
+
+// A member stored the messages of others with their names and times, some of them twice.
+func TestRecordsOfAMember(t *testing.T) {
+	t.Parallel()
+	b := new(bucket.Memory)
+	h := newSet(t, b, Config{}).configured()[0]
+	b.Apply(func(w bucket.Writer) {
+		for i, value := range []string{
+			"\x00\x00\x00\x00\x00a4",           // its own
+			"\x08\x00\x00\x00\x00\x02\x02m3a3", // forwarded
+			"\x18\x00\x00\x00\x00\x02\x02m2a2", // fetched, with the same time
+			"\x18\x00\x00\x00\x00\x01\x02m2a1",
+			"\x08\x00\x00\x00\x00\x01\x02m2a1",
+		} {
+			w.Put(h.messageKey(100, "a", Time(100+i)), []byte(value))
+		}
+	})
+	expect(t, newSet(t, b, Config{}), "#", 0, "a1 a2 a3 a4")
+}
