@@ -1,68 +1,17 @@
 package released
 
 import (
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"go/types"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 )
 
-// source describes the API of a package with this text.
-func source(t *testing.T, text string) []string {
-	t.Helper()
-	files := token.NewFileSet()
-	file, err := parser.ParseFile(files, "p.go", "package p\n"+text, parser.SkipObjectResolution)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pkg, err := new(types.Config).Check("example.com/m/p", files, []*ast.File{file}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return describeAPI("example.com/m", []*types.Package{pkg})
-}
-
 // mustBreak compares two descriptions; want is "" where nobody is broken.
 func mustBreak(t *testing.T, before, after []string, want string) {
 	t.Helper()
 	if got := strings.Join(Compare(before, after), "\n"); got != want {
 		t.Errorf("have %q\nwant %q", got, want)
-	}
-}
-
-func TestAPIChanges(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct{ name, before, after, want string }{
-		{"an added function", "", "func F() {}", ""},
-		{"another name of a parameter", "func F(a int) {}", "func F(b int) {}", ""},
-		{"a function that is gone", "func F() {}", "", "removed: func p.F()"},
-		{"a parameter more", "func F() {}", "func F(...int) {}", "removed: func p.F()"},
-		{"a method that is gone", "type T int; func (*T) M() error { return nil }", "type T int", "removed: method (*p.T).M() error"},
-		{"a method that needs a pointer now", "type T int; func (T) M() {}", "type T int; func (*T) M() {}", "removed: method p.T.M()"},
-		{"a method that needs no pointer any more", "type T int; func (*T) M() {}", "type T int; func (T) M() {}", ""},
-		{"an embedded type that still has the method", "type T struct{}; func (T) M() {}", "type T struct{ e }; type e struct{}; func (e) M() {}", ""},
-		{"an added field", "type T struct { A int }", "type T struct { A, B int }", ""},
-		{"a field of another type", "type T struct { A int }", "type T struct { A uint }", "removed: field p.T.A int"},
-		{"another name in JSON", "type T struct { A int `json:\"a\"` }", "type T struct { A int `json:\"b\"` }", "removed: field p.T.A int json a"},
-		{"no longer comparable", "type T struct { A int }", "type T struct { A int; b []int }", "removed: type p.T comparable"},
-		{"another value", "const C = 1", "const C = 2", "removed: const p.C untyped int = 1"},
-		{"an interface with a method more", "type I interface { A() }", "type I interface { A(); B() }", "added: type p.I asks B"},
-		{"an interface with a method less", "type I interface { A(); B() }", "type I interface { A() }", "removed: method p.I.B()"},
-		{"one that nobody else implements", "type I interface { A(); x() }", "type I interface { A(); B(); x() }", ""},
-		{"an added interface", "", "type I interface { A() }", ""},
-		{"a type that is returned but not exported", "func F() *t { return nil }; type t struct { A int }", "func F() *t { return nil }; type t struct{}", "removed: field p.t.A int"},
-		{"a constraint", "func F[T any](T) {}", "func F[T ~int](T) {}", "removed: func p.F[any]($0)"},
-		{"a name for the same type", "type T int; var V T", "type T int; type U = T; var V U", ""},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			mustBreak(t, source(t, tt.before), source(t, tt.after), tt.want)
-		})
 	}
 }
 
@@ -159,20 +108,32 @@ func TestRESTChanges(t *testing.T) {
 	}
 }
 
-func TestAllow(t *testing.T) {
+func TestListedBreaks(t *testing.T) {
 	t.Parallel()
-	broken := []string{"removed: a", "removed: b // c"}
-	for _, tt := range []struct{ name, text, left, err string }{
-		{"nothing", "# a comment\n\n", "removed: a, removed: b // c", ""},
-		{"one", "removed: a // it was wrong\n", "removed: b // c", ""},
-		{"one with the mark in it", "removed: b // c // it was wrong", "removed: a", ""},
-		{"no reason", "removed: a", "", `"removed: a" has no reason`},
-		{"one that matches nothing", "removed: c // it was wrong", "", `"removed: c" matches no change`},
-		{"the same again", "removed: a // wrong\nremoved: a // wrong", "", `"removed: a" matches no change`},
+	const changelog = `# Changelog
+## Unreleased
+### Action required
+- Flags are removed. Use settings.
+### Fixes
+- A fix.
+## 0.8.0
+### Action required
+- An earlier step.
+`
+	broken := []string{"removed: linnet --a", "removed: linnet --b", "removed: config c"}
+	for _, tt := range []struct{ name, list, left, err string }{
+		{"nothing", "# a comment\n\n", "removed: linnet --a, removed: linnet --b, removed: config c", ""},
+		{"one", "- Flags are removed.\nremoved: linnet --a\n", "removed: linnet --b, removed: config c", ""},
+		{"a wildcard", "- Flags are\nremoved: * --*", "removed: config c", ""},
+		{"only a prefix", "- Flags are\nremoved: linnet", "", `"removed: linnet" matches no break`},
+		{"the same again", "- Flags are\nremoved: config c\nremoved: config c", "", `"removed: config c" matches no break`},
+		{"no step", "removed: config c", "", `"removed: config c" has no upgrade step`},
+		{"a fix is no step", "- A fix.\nremoved: config c", "", `no upgrade step begins with "A fix."`},
+		{"a step of a release", "- An earlier step.\nremoved: config c", "", `no upgrade step begins with "An earlier step."`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			left, err := Allow(slices.Clone(broken), tt.text)
+			left, err := withoutListed(broken, tt.list, upgradeSteps(changelog))
 			if tt.err != "" {
 				if err == nil || !strings.Contains(err.Error(), tt.err) {
 					t.Errorf("error %v, want %s", err, tt.err)

@@ -1,5 +1,5 @@
-// Package released checks backward compatibility with every release. Each release has a directory in
-// testdata, with stores that it wrote and with lists of facts, one per line, about its exported API, commands
-// and flags, configuration keys and management API. A test fails if a fact no longer holds. Only tests may
-// use this package.
+// Package released checks two promises. The stored data of every release opens whole: each release has a directory in
+// testdata with stores that it wrote. And what the manual of the last release shows keeps working, apart from the breaks
+// in its breaks.txt: that release's directory also has the manual's Go programs, and lists of facts, one per line, about
+// its commands, settings, routes and metrics. Only tests may use this package.
 package released

@@ -20,6 +20,11 @@ import (
 // managedDir is the folder of a release that holds brokers with users, tenants, API keys, bans and rules.
 const managedDir = "managed"
 
+// predatesManaged reports whether a release was recorded without managedDir.
+func predatesManaged(version string) bool {
+	return slices.Contains([]string{"0.1.0", "0.2.0", "0.3.0"}, version)
+}
+
 // managedDeployments returns a broker and a cluster for each format of the user database, which is 1
 // without tenants and 2 with them.
 func managedDeployments() []deployment {

@@ -14,9 +14,9 @@ import (
 // record is set by scripts/released.sh, to keep what is recorded.
 var record = flag.String("record", "", "new `folder` for what the code at hand promises, and for stores that its program writes")
 
-// allowedHeader begins the list of what has changed since a release.
-const allowedHeader = `# Changes since this release that correct a wrong result, as the test prints them,
-# each with its reason behind "` + reasonMark + `".
+// breaksHeader begins the list of breaks since a release.
+const breaksHeader = `# Deliberate breaks of what this release's manual shows. A line that begins with "- " quotes the beginning of an item
+# under "Action required" in the changelog. The breaks with that upgrade step follow it, as the test prints them, with * for any text.
 `
 
 // recordRelease writes the folder that a release has in testdata.
@@ -30,7 +30,7 @@ func recordRelease(t *testing.T, lists map[string][]string) {
 	if err := os.Mkdir(dir, 0o750); err != nil { // one that is there is never written over
 		t.Fatal(err)
 	}
-	files := map[string]string{"allowed": allowedHeader}
+	files := map[string]string{"breaks": breaksHeader}
 	for name, facts := range lists {
 		files[name] = strings.Join(facts, "\n") + "\n"
 	}
@@ -45,5 +45,4 @@ func recordRelease(t *testing.T, lists map[string][]string) {
 	writeDeployments(t, program.Linnet(t), filepath.Join(dir, format2Dir), deployments())
 	writeDeployments(t, program.Linnet(t), filepath.Join(dir, managedDir), managedDeployments())
 	writeDeployments(t, program.Linnet(t), filepath.Join(dir, changesDir), changedDeployments())
-	writeFile(t, filepath.Join(dir, "openapi.json"), string(binaryOpenAPI(t)))
 }

@@ -5,8 +5,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -20,7 +18,7 @@ import (
 var wildcard = regexp.MustCompile(`\{.*?\}`)
 
 // TestRoutes checks the released routes that the OpenAPI document does not describe, such as
-// those of gmqtt and comqtt. A release that adds one lists it in its routes.txt.
+// those of gmqtt and comqtt. The last release lists them in routes.txt.
 func TestRoutes(t *testing.T) {
 	t.Parallel()
 	const secret = "a secret for this test"
@@ -32,22 +30,20 @@ func TestRoutes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	for _, text := range recorded(t, "routes.txt") {
-		for route := range strings.Lines(string(text)) {
-			method, path, _ := strings.Cut(strings.TrimSpace(route), " ")
-			// No route has this method, so the answer lists the methods of the path and changes nothing.
-			request := httptest.NewRequestWithContext(t.Context(), http.MethodTrace, wildcard.ReplaceAllString(path, "x"), http.NoBody)
-			request.SetBasicAuth(rest.AdminUser, secret)
-			answer := httptest.NewRecorder()
-			if h.ServeHTTP(answer, request); !strings.Contains(answer.Header().Get("Allow"), method) {
-				t.Errorf("%s %s is gone: status %d, Allow: %s", method, path, answer.Code, answer.Header().Get("Allow"))
-			}
+	for route := range strings.Lines(recorded(t, "routes.txt")) {
+		method, path, _ := strings.Cut(strings.TrimSpace(route), " ")
+		// No route has this method, so the answer lists the methods of the path and changes nothing.
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodTrace, wildcard.ReplaceAllString(path, "x"), http.NoBody)
+		request.SetBasicAuth(rest.AdminUser, secret)
+		answer := httptest.NewRecorder()
+		if h.ServeHTTP(answer, request); !strings.Contains(answer.Header().Get("Allow"), method) {
+			t.Errorf("%s %s is gone: status %d, Allow: %s", method, path, answer.Code, answer.Header().Get("Allow"))
 		}
 	}
 }
 
 // TestBinaryRoutes checks the routes outside of the OpenAPI document that the binary adds to those of
-// package rest. A release lists them in its routes-binary.txt.
+// package rest. The last release lists them in routes-binary.txt.
 func TestBinaryRoutes(t *testing.T) {
 	t.Parallel()
 	m := layout{}.create(t, program.Linnet(t), t.TempDir())
@@ -55,28 +51,16 @@ func TestBinaryRoutes(t *testing.T) {
 	if status, _, _ := m.send("admin", http.MethodGet, "/debug/pprof/", ""); status != http.StatusOK { // accepts any method
 		t.Errorf("GET /debug/pprof/: status %d", status)
 	}
-	for _, text := range recorded(t, "routes-binary.txt") {
-		for route := range strings.Lines(string(text)) {
-			method, path, _ := strings.Cut(strings.TrimSpace(route), " ")
-			status, header, _ := m.send("admin", http.MethodTrace, wildcard.ReplaceAllString(path, "x"), "") // see TestRoutes
-			if !strings.Contains(header.Get("Allow"), method) {
-				t.Errorf("%s %s is gone: status %d, Allow: %s", method, path, status, header.Get("Allow"))
-			}
+	for route := range strings.Lines(recorded(t, "routes-binary.txt")) {
+		method, path, _ := strings.Cut(strings.TrimSpace(route), " ")
+		status, header, _ := m.send("admin", http.MethodTrace, wildcard.ReplaceAllString(path, "x"), "") // see TestRoutes
+		if !strings.Contains(header.Get("Allow"), method) {
+			t.Errorf("%s %s is gone: status %d, Allow: %s", method, path, status, header.Get("Allow"))
 		}
 	}
 }
 
-// TestOpenAPINames checks the names that generated clients get from the OpenAPI document.
-func TestOpenAPINames(t *testing.T) {
-	t.Parallel()
-	now := openAPINames(t, binaryOpenAPI(t))
-	for _, text := range recorded(t, "openapi.json") {
-		for _, gone := range Compare(openAPINames(t, text), now) {
-			t.Error(gone)
-		}
-	}
-}
-
+// openAPINames describes the names that generated clients get from an OpenAPI document.
 func openAPINames(t *testing.T, text []byte) []string {
 	t.Helper()
 	var doc struct {
@@ -98,29 +82,4 @@ func openAPINames(t *testing.T, text []byte) []string {
 		names.add("schema " + name)
 	}
 	return names.sorted()
-}
-
-// binaryOpenAPI returns the OpenAPI document of a broker with the user database and tenants enabled.
-func binaryOpenAPI(t *testing.T) []byte {
-	t.Helper()
-	m := layout{tenants: true}.create(t, program.Linnet(t), t.TempDir())
-	defer m.kill()
-	return m.call("admin", "GET /openapi.json", "")
-}
-
-// recorded returns the contents of a file from every release that has it.
-func recorded(t *testing.T, name string) (all [][]byte) {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join("testdata", "*", name))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no release has %s: %v", name, err)
-	}
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, text)
-	}
-	return all
 }
