@@ -5,7 +5,7 @@ GO       ?= go
 PAHOPORT ?= 1883
 KILLS    ?= 200
 SEED     ?=
-RELEASED ?= d78bd2aa
+RELEASED ?= 79f3de53
 PARTS    ?= all
 
 .DEFAULT_GOAL := test
