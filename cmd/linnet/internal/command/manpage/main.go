@@ -54,23 +54,27 @@ func write(dir, version, date string) error {
 	if err := os.MkdirAll(pages, 0o700); err != nil {
 		return err
 	}
-	escapeHelp(root)
+	escapeHelp(root, map[*pflag.Flag]bool{})
 	root.Long += rootSections
 	return doc.GenManTree(root, &doc.GenManHeader{Date: &day, Source: "Linnet " + version, Manual: "Linnet Manual"}, pages)
 }
 
 // escapeHelp prepares the help of a command and its subcommands, which is plain text, for a generator that
-// reads Markdown.
-func escapeHelp(cmd *cobra.Command) {
+// reads Markdown. escaped has the flags that are done, since commands share some.
+func escapeHelp(cmd *cobra.Command, escaped map[*pflag.Flag]bool) {
 	cmd.DisableAutoGenTag = true
 	cmd.Use = escape(cmd.Use)
 	cmd.Short = escape(cmd.Short)
 	cmd.Long = markdown(cmd.Long)
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if escaped[f] {
+			return
+		}
+		escaped[f] = true
 		f.Usage = escape(strings.ReplaceAll(f.Usage, "`", "")) // backquotes mark the name of the value
 	})
 	for _, sub := range cmd.Commands() {
-		escapeHelp(sub)
+		escapeHelp(sub, escaped)
 	}
 }
 
@@ -79,7 +83,7 @@ func markdown(text string) string {
 	var b strings.Builder
 	wasIndented := false
 	for line := range strings.Lines(text) {
-		isIndented := strings.HasPrefix(line, "  ")
+		isIndented := strings.HasPrefix(line, "  ") || strings.HasPrefix(line, "\t")
 		if isIndented != wasIndented {
 			b.WriteString("\n")
 		}

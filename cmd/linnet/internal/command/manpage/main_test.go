@@ -29,6 +29,12 @@ func TestPages(t *testing.T) {
 			t.Errorf("%s has the generator's footer", tt.file)
 		}
 	}
+	pages, _ := filepath.Glob(filepath.Join(dir, "man1", "*")) // the pattern is valid
+	for _, page := range pages {
+		if text, err := os.ReadFile(page); err != nil || strings.Contains(string(text), `\\_`) {
+			t.Errorf("%s shows a Markdown escape: %v", page, err)
+		}
+	}
 	if _, err := os.Stat(filepath.Join(dir, "man1", "linnet-homeassistant.1")); err == nil {
 		t.Error("a hidden command has a page")
 	}
