@@ -29,7 +29,7 @@ func TestHistory(t *testing.T) {
 	p.see("h1", "Connection log")
 	p.see("tbody", "meter")
 	p.gone("tbody", "eager")
-	p.open("#/history/changes?search=meter") // a bookmark of version 0.4
+	p.open("#/audit?search=meter")
 	p.see("h1", "Audit log")
 	p.see("tbody", "admin added a ban")
 	p.gone("tbody", "eager")

@@ -93,9 +93,6 @@ const pages = {
   server: { title: 'Server', group: 'Administration', open: server },
 };
 
-/** Where bookmarks of earlier versions lead. */
-const moved = new Map([['history/drops', 'dropped'], ['history/alarms', 'alarms'], ['history/changes', 'audit'], ['history/logins', 'audit/logins']]);
-
 /** Whether the API can change settings. An embedded broker cannot. */
 const hasSettings = () => get('config/changes').then(() => true, () => false);
 
@@ -186,9 +183,8 @@ function open() {
   current = new AbortController();
   const { page: name, rest, query } = here();
   const page = pages[name];
-  const next = moved.get(`${name}/${rest[0]}`);
-  if (next || !page || !offered(name)) {
-    location.replace(next ? to(next.split('/'), Object.fromEntries(query)) : to(['overview']));
+  if (!page || !offered(name)) {
+    location.replace(to(['overview']));
     return;
   }
   document.title = `${page.title} · Linnet`;

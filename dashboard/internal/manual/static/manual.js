@@ -273,15 +273,8 @@
     nav.scrollTop += current - nav.getBoundingClientRect().top - nav.clientHeight / 3;
   }
 
-  // Goes to the new address of a section that has moved.
-  function redirect() {
-    const link = document.getElementById(location.hash.slice(1));
-    if (link instanceof HTMLAnchorElement && link.matches('.moved')) location.replace(link.href);
-  }
-
   // The handlers are on the window, so that each element works as soon as it is visible.
   addEventListener('toggle', orient, true);
-  addEventListener('hashchange', redirect);
   addEventListener('input', search);
   addEventListener('focusin', ({ target }) => { if (target === searchField()) loadIndex(); });
 
@@ -307,7 +300,6 @@
   });
 
   addEventListener('DOMContentLoaded', () => {
-    redirect();
     orient();
     const field = searchField();
     if (field) field.value ||= new URLSearchParams(location.search).get('q') ?? '';

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// isSection reports whether an address names a page or one of its headings, without a redirect.
+// isSection reports whether an address names a page or one of its headings.
 func isSection(files map[string][]byte, to string) bool {
 	file, anchor, _ := strings.Cut(to, "#")
 	if anchor == "" {
@@ -22,35 +22,15 @@ func isSection(files map[string][]byte, to string) bool {
 	})
 }
 
-// Every section that a release has served is still there, or one redirect away.
-func TestReleasedAddresses(t *testing.T) {
-	t.Parallel()
-	files := made(t)
-	list, err := os.ReadFile("testdata/released.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, line := range slices.Collect(strings.Lines(string(list)))[1:] {
-		words := strings.Fields(line)
-		file := words[0]
-		moved := (&page{Name: file}).Redirects()
-		for _, anchor := range append(words[1:], "") {
-			if !isSection(files, file+"#"+anchor) && !isSection(files, moved[anchor]) {
-				t.Errorf("%s#%s leads nowhere: update redirects.txt", file, anchor)
-			}
-		}
-	}
-}
-
 var (
 	citedPath = regexp.MustCompile(`docs/((?:[a-z]+/)?[a-z-]+\.md)`)
 	citedPage = regexp.MustCompile(`(?:'|docs/)([a-z-]+\.html(?:#[\w-]+)?)`)
 )
 
-// exempt lists the files that cite RabbitMQ's documentation, or test wrong and former addresses.
-var exempt = []string{"hooks/bridge/rabbitmq/inflight.go", "hooks/bridge/rabbitmq/message.go", "dashboard/dashboard_test.go", "dashboard/moved_test.go"}
+// exempt lists the files that cite RabbitMQ's documentation, or test wrong addresses.
+var exempt = []string{"hooks/bridge/rabbitmq/inflight.go", "hooks/bridge/rabbitmq/message.go", "dashboard/dashboard_test.go"}
 
-// The source and the dashboard name pages that exist, not former paths or redirects.
+// The source and the dashboard name pages that exist.
 func TestCitedAddresses(t *testing.T) {
 	t.Parallel()
 	files, root := made(t), os.DirFS("../../..")
