@@ -349,8 +349,7 @@ func (f *Fleet) checkRetained() error {
 	for _, s := range f.subscribers {
 		has := lastValues(s.Client)
 		for topic, current := range lastValues(probe) {
-			overtakes := strings.HasSuffix(topic, "mixed") && (s.qos == 2 || s.qos == 1 && s.connect.Version == packets.V5) // also without a fault
-			if s.lateState.Load() && s.IsOpen() && !overtakes && has[topic] < current && !f.awaitsResend(topic, current-1) {
+			if s.lateState.Load() && s.IsOpen() && has[topic] < current && !f.awaitsResend(topic, current-1) {
 				return fmt.Errorf("%s is left with value %d of %s instead of %d", s.ID(), has[topic]-1, topic, current-1)
 			}
 		}
