@@ -97,10 +97,6 @@ linters:
       # Tests may hand an error-free Close or Write by, and use weak secrets.
       - path: _test\.go$|^mqtt/internal/testkit/
         linters: [errcheck, gosec, noctx, unparam]
-      # Our deprecated API must keep working, so tests use it.
-      - path: _test\.go$
-        linters: [staticcheck]
-        text: 'SA1019: .*(\.(Init|Subscribe|Unsubscribe|Forwarded|ForLocalhost|Split\w+|New)|hooks/tenants"?) is deprecated'
       # Reason code names are no credentials; views into a buffer need unsafe.
       - path: ^packets/
         linters: [gosec]

@@ -57,18 +57,6 @@ func (c *WebsocketConn) Elsewhere() string { return c.from.nonLocalReason() }
 // Elsewhere returns the reason.
 func (c *WebsocketConn) Foreign() bool { return c.Elsewhere() != "" }
 
-// Forwarded reports whether the request's headers say that an
-// HTTP proxy passed it on, and relies on proxies to say so, which nginx does not by default.
-//
-// Deprecated: Use [WebsocketConn.Elsewhere].
-func (c *WebsocketConn) Forwarded() bool { return c.from.forwarded }
-
-// ForLocalhost reports whether the request's Host is localhost, a subdomain of
-// it, or a loopback address. That proves nothing, since the client chooses the header.
-//
-// Deprecated: Use [WebsocketConn.Elsewhere].
-func (c *WebsocketConn) ForLocalhost() bool { return c.from.forLocalhost }
-
 // LocalRequest reports whether an HTTP request comes from a process on this host, as determined by Elsewhere.
 func LocalRequest(r *http.Request) bool { return Elsewhere(r) == "" }
 

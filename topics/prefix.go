@@ -85,33 +85,6 @@ func SplitShare(filter string) (share, rest string, ok bool) {
 	return p.Argument, p.Topic, p.Kind != 0
 }
 
-// SplitDelayed splits off the prefix: "$delayed/60/a/b" gives "60", "a/b", true.
-// ok reports whether it begins with "$delayed/"; the other results may be empty.
-//
-// Deprecated: Use [Prefixes.ParseName].
-func SplitDelayed(topic string) (when, rest string, ok bool) {
-	p := DelayedPrefix.parse(topic)
-	return p.Argument, p.Topic, p.Kind != 0
-}
-
-// SplitHistory splits off the prefix: "$history/1h/a/#" gives "1h", "a/#", true.
-// ok reports whether it begins with "$history/"; the other results may be empty.
-//
-// Deprecated: Use [Prefixes.ParseFilter].
-func SplitHistory(filter string) (since, rest string, ok bool) {
-	p := HistoryPrefix.parse(filter)
-	return p.Argument, p.Topic, p.Kind != 0
-}
-
-// SplitExclusive splits off the prefix: "$exclusive/a/b" gives "a/b", true.
-// For any other, rest is filter unchanged.
-//
-// Deprecated: Use [Prefixes.ParseFilter].
-func SplitExclusive(filter string) (rest string, ok bool) {
-	p := ExclusivePrefix.parse(filter)
-	return p.Topic, p.Kind != 0
-}
-
 // Stem returns the levels of a filter before its first wildcard, and whether it has none:
 // "a/b/+/c" gives "a/b", false. Every topic that matches begins with the stem.
 func Stem(filter string) (stem string, exact bool) {

@@ -119,8 +119,6 @@ func New(o Options) (*Hook, error) {
 }
 
 // Init configures a Hook allocated with new. It receives the *Options passed to AddHook.
-//
-// Deprecated: Use [New].
 func (h *Hook) Init(config any) error {
 	if h.fromNew && config == nil {
 		return nil

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
-	"github.com/linnetmq/linnet/hooks/webhook"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -230,7 +229,7 @@ func announcement(bridge string, r *Refused) []byte {
 		Bridge    string    `json:"bridge"`
 		RefusedAt time.Time `json:"refused_at"`
 		Because   string    `json:"refused_because"`
-		webhook.Notice
+		Notice
 	}{bridge, r.At, r.Reason, r.Message.Notice()})
 	if err != nil { // a date beyond the year 9999
 		return []byte("{}")

@@ -58,8 +58,6 @@ var _ hookext.Initializer = (*Hook)(nil)
 
 // Init configures a Hook allocated with new. It receives the *Options passed to AddHook, or
 // nil.
-//
-// Deprecated: Use [New].
 func (h *Hook) Init(config any) error {
 	if h.made && config == nil {
 		return nil

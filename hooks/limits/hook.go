@@ -23,7 +23,6 @@ import (
 // before the access control hooks.
 type Hook struct {
 	reloadHolder
-	fromNew  bool // it was created by New
 	bans     *Bans
 	log      *slog.Logger
 	server   *mqtt.Server
@@ -72,11 +71,13 @@ func (*Hook) ID() string { return "limits" }
 
 // New creates a hook for mqtt.Options.Hooks or AddHook. It fails for invalid options.
 func New(o Options) (*Hook, error) {
-	h := new(Hook)
-	if err := h.Init(&o); err != nil {
+	s, err := newSettings(&o, new(settings))
+	if err != nil {
 		return nil, err
 	}
-	h.fromNew = true
+	h := &Hook{bans: s.Bans, log: s.Logger, counts: make(map[quotaKey]int)}
+	h.settings.Store(s)
+	h.reloadHolder = accessext.Hold[hookReloader](reloader{h})
 	return h, nil
 }
 
@@ -85,27 +86,11 @@ var (
 	_ hookext.Initializer            = (*Hook)(nil)
 )
 
-// Init configures a Hook allocated with new. It receives the *Options passed to AddHook.
-//
-// Deprecated: Use [New].
+// Init makes AddHook refuse a Hook not created by New, and any configuration argument.
 func (h *Hook) Init(config any) error {
-	if h.fromNew && config == nil {
-		return nil
+	if h.counts == nil || config != nil {
+		return errors.New("create the hook with limits.New and pass the options there")
 	}
-	if h.fromNew {
-		return errors.New("the hook was already configured by New; add it with a nil configuration")
-	}
-	o, ok := config.(*Options)
-	if !ok || o == nil {
-		return fmt.Errorf("expected *limits.Options, got %T; create the hook with limits.New", config)
-	}
-	s, err := newSettings(o, new(settings))
-	if err != nil {
-		return err
-	}
-	h.settings.Store(s)
-	h.bans, h.log, h.reloadHolder = s.Bans, s.Logger, accessext.Hold[hookReloader](reloader{h})
-	h.counts = make(map[quotaKey]int)
 	return nil
 }
 

@@ -22,7 +22,7 @@ type broker struct{ *proxytest.Broker }
 func start(t testing.TB, o *limits.Options) *broker {
 	t.Helper()
 	s := mqtt.New(nil)
-	if err := s.AddHook(new(limits.Hook), o); err != nil {
+	if err := s.AddHook(newHook(t, *o), nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.AddHook(new(auth.AllowHook), nil); err != nil {
@@ -178,16 +178,17 @@ func TestConnectRate(t *testing.T) {
 // memory starts a server in memory, whose time may be fake.
 func memory(t *testing.T, o limits.Options) *mqtttest.Server {
 	t.Helper()
-	return mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, configured{new(limits.Hook), o})
+	return mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, newHook(t, o))
 }
 
-// configured is the hook with its options, as mqtttest adds it.
-type configured struct {
-	*limits.Hook
-	o limits.Options
+func newHook(t testing.TB, o limits.Options) *limits.Hook {
+	t.Helper()
+	h, err := limits.New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h
 }
-
-func (c configured) Init(any) error { return c.Hook.Init(&c.o) }
 
 func TestThrottle(t *testing.T) {
 	t.Parallel()
@@ -297,7 +298,7 @@ func TestRefusedFilters(t *testing.T) {
 	if got := c.Message(); got.Topic != "secret" {
 		t.Errorf("got %v", got)
 	}
-	if err := new(limits.Hook).Init(&limits.Options{RefusedFilters: []string{"a/#/b"}}); err == nil {
+	if _, err := limits.New(limits.Options{RefusedFilters: []string{"a/#/b"}}); err == nil {
 		t.Error("a filter that is none is accepted")
 	}
 }
@@ -384,17 +385,15 @@ func TestUnavailableIsNotFlapping(t *testing.T) {
 
 func TestOptionsAreChecked(t *testing.T) {
 	t.Parallel()
-	for name, config := range map[string]any{
-		"another type":          3,
-		"none":                  nil,
-		"negative":              &limits.Options{ConnectionsPerUser: -1},
-		"negative rate":         &limits.Options{Messages: limits.Rate{PerSecond: -1}},
-		"burst alone":           &limits.Options{Connects: limits.Rate{Burst: 3}},
-		"small burst":           &limits.Options{Connects: limits.Rate{PerSecond: 1, Burst: 0.5}},
-		"a burst of a listener": &limits.Options{ListenerRates: map[string]limits.Rates{"a": {Bytes: limits.Rate{Burst: 3}}}},
-		"unknown policy":        &limits.Options{TooFast: 9},
+	for name, config := range map[string]limits.Options{
+		"negative":              {ConnectionsPerUser: -1},
+		"negative rate":         {Messages: limits.Rate{PerSecond: -1}},
+		"burst alone":           {Connects: limits.Rate{Burst: 3}},
+		"small burst":           {Connects: limits.Rate{PerSecond: 1, Burst: 0.5}},
+		"a burst of a listener": {ListenerRates: map[string]limits.Rates{"a": {Bytes: limits.Rate{Burst: 3}}}},
+		"unknown policy":        {TooFast: 9},
 	} {
-		if err := mqtt.New(nil).AddHook(new(limits.Hook), config); err == nil {
+		if _, err := limits.New(config); err == nil {
 			t.Errorf("%s is taken", name)
 		}
 	}
@@ -413,12 +412,8 @@ func TestNamesOfHooksBeforeCount(t *testing.T) {
 	t.Parallel()
 	bans := new(limits.Bans)
 	s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
-	for _, hook := range []any{namer{"alice"}, new(limits.Hook)} {
-		var o any
-		if _, ok := hook.(*limits.Hook); ok {
-			o = &limits.Options{ConnectionsPerUser: 1, Bans: bans}
-		}
-		if err := s.AddHook(hook, o); err != nil {
+	for _, hook := range []any{namer{"alice"}, newHook(t, limits.Options{ConnectionsPerUser: 1, Bans: bans})} {
+		if err := s.AddHook(hook, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -54,7 +54,6 @@ type Notice struct {
 // Hook publishes presence events. The zero value works.
 type Hook struct {
 	reloadHolder
-	fromNew bool // it was created by New
 	options atomic.Pointer[Options]
 	log     *slog.Logger
 
@@ -70,11 +69,15 @@ func (*Hook) ID() string { return "notices" }
 
 // New creates a hook for mqtt.Options.Hooks or AddHook. An error names the invalid option.
 func New(o Options) (*Hook, error) {
-	h := new(Hook)
-	if err := h.Init(&o); err != nil {
-		return nil, fmt.Errorf("notices: %w", err)
+	if o.QoS > 2 {
+		return nil, fmt.Errorf("notices: invalid QoS %d; use 0, 1 or 2", o.QoS)
 	}
-	h.fromNew = true
+	h := &Hook{log: o.Logger, current: make(map[string]*mqtt.Client)}
+	if h.log == nil {
+		h.log = slog.New(slog.DiscardHandler)
+	}
+	h.options.Store(&o)
+	h.reloadHolder = accessext.Hold[hookReloader](reloader{h})
 	return h, nil
 }
 
@@ -83,35 +86,11 @@ var (
 	_ hookext.Initializer            = (*Hook)(nil)
 )
 
-// Init configures a Hook allocated with new. It receives the *Options passed to AddHook, or
-// nil.
-//
-// Deprecated: Use [New].
+// Init makes AddHook refuse a Hook not created by New, and any configuration argument.
 func (h *Hook) Init(config any) error {
-	if h.fromNew && config == nil {
-		return nil
+	if h.options.Load() == nil || config != nil {
+		return errors.New("create the hook with notices.New and pass the options there")
 	}
-	if h.fromNew {
-		return errors.New("the hook was already configured by New; add it with a nil configuration")
-	}
-	var options Options
-	switch o := config.(type) {
-	case nil:
-	case *Options:
-		options = *o
-	default:
-		return fmt.Errorf("expected *notices.Options, got %T", config)
-	}
-	if options.QoS > 2 {
-		return fmt.Errorf("invalid QoS %d; use 0, 1 or 2", options.QoS)
-	}
-	h.log = options.Logger
-	if h.log == nil {
-		h.log = slog.New(slog.DiscardHandler)
-	}
-	h.options.Store(&options)
-	h.reloadHolder = accessext.Hold[hookReloader](reloader{h})
-	h.current = make(map[string]*mqtt.Client)
 	return nil
 }
 

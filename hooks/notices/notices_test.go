@@ -12,17 +12,18 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// configured is the hook with its options, as mqtttest adds it.
-type configured struct {
-	*notices.Hook
-	options notices.Options
+func newHook(t *testing.T, o notices.Options) *notices.Hook {
+	t.Helper()
+	h, err := notices.New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h
 }
-
-func (c configured) Init(any) error { return c.Hook.Init(&c.options) }
 
 func server(t *testing.T, o notices.Options) *mqtttest.Server {
 	t.Helper()
-	return mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, configured{new(notices.Hook), o})
+	return mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, newHook(t, o))
 }
 
 // watcher subscribes to all notices and has seen its own.
@@ -137,8 +138,8 @@ func TestNoticeOfTakeover(t *testing.T) {
 func TestNoticeOfFailedTakeover(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		h := new(notices.Hook)
-		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, configured{h, notices.Options{}})
+		h := newHook(t, notices.Options{})
+		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, h)
 		w := watcher(t, s)
 		mqtttest.Dial(t, s, mqtttest.Connect("c"))
 		if n := notice(t, w); !n.Online {
@@ -176,12 +177,10 @@ func TestNoticeCannotBeForged(t *testing.T) {
 
 func TestNoticeOptions(t *testing.T) {
 	t.Parallel()
-	for _, config := range []any{3, &notices.Options{QoS: 3}} {
-		if err := mqtt.New(nil).AddHook(new(notices.Hook), config); err == nil {
-			t.Errorf("%v is taken", config)
-		}
+	if _, err := notices.New(notices.Options{QoS: 3}); err == nil {
+		t.Error("QoS 3 is accepted")
 	}
-	if err := mqtt.New(nil).AddHook(new(notices.Hook), nil); err != nil {
-		t.Error(err)
+	if err := mqtt.New(nil).AddHook(newHook(t, notices.Options{}), &notices.Options{}); err == nil {
+		t.Error("AddHook accepts options")
 	}
 }

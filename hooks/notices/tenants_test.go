@@ -24,7 +24,7 @@ func TestRetainedEventsEndWithTheirTenant(t *testing.T) {
 		}
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Tenants: true}, tenantByUsername{})
 		check(s.Publish(notices.Topic("@gone/offline"), []byte("{}"), true, 0))
-		check(s.AddHook(new(notices.Hook), &notices.Options{Retain: true}))
+		check(s.AddHook(newHook(t, notices.Options{Retain: true}), nil))
 		for _, name := range []string{"a", "ab"} {
 			_, err := s.Tenants().Create(t.Context(), name, mqtt.TenantSettings{}, false)
 			check(err)

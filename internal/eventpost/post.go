@@ -1,6 +1,6 @@
 // Package eventpost posts events to webhooks and other receivers, in batches. It builds and signs the
 // request, and decides what happens to events that the receiver does not accept. Queueing and logging
-// are up to its users, hooks/webhook and hooks/bridge/webhook.
+// are up to its users.
 package eventpost
 
 import (

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/linnetmq/linnet/hooks/webhook"
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -28,7 +28,7 @@ type deviceTable struct {
 }
 
 func (p *deviceTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var batch struct{ Events []webhook.Notice }
+	var batch struct{ Events []bridge.Notice }
 	if err := json.NewDecoder(r.Body).Decode(&batch); err != nil {
 		w.WriteHeader(http.StatusBadRequest)
 		return
@@ -37,13 +37,13 @@ func (p *deviceTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer p.mu.Unlock()
 	for _, n := range batch.Events {
 		switch n.Event {
-		case webhook.Started:
+		case bridge.Started:
 			clear(p.table)
-		case webhook.Connected:
+		case bridge.Connected:
 			p.table[n.ClientID] = true
-		case webhook.Disconnected:
+		case bridge.Disconnected:
 			delete(p.table, n.ClientID)
-		case webhook.Subscribed, webhook.Unsubscribed, webhook.Published: // are not asked for
+		case bridge.Subscribed, bridge.Unsubscribed, bridge.Published: // are not asked for
 		}
 	}
 	select {

@@ -17,8 +17,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/otel"
 	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/hooks/sparkplug"
-	"github.com/linnetmq/linnet/hooks/tenants"
-	"github.com/linnetmq/linnet/hooks/webhook"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 )
@@ -51,14 +49,12 @@ func TestZeroHooksWorkOrNameTheirConstructor(t *testing.T) {
 		{new(emqx.Rewriter), ""},
 		{new(guard.Guard), ""},
 		{new(limits.Hook), "limits.New"},
-		{new(notices.Hook), ""},
+		{new(notices.Hook), "notices.New"},
 		{new(otel.Hook), "otel.New"},
 		{new(rules.Hook), "NewHook"},
 		{new(sparkplug.Hook), ""},
-		{new(tenants.Hook), ""},
 		{new(tlsid.Hook), ""},
 		{new(tlsid.Rechecker), "Ask"},
-		{new(webhook.Hook), "webhook.New"},
 	} {
 		t.Run(fmt.Sprintf("%T", tc.hook), func(t *testing.T) {
 			t.Parallel()

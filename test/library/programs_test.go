@@ -16,7 +16,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/limits"
-	"github.com/linnetmq/linnet/hooks/tenants"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/metrics"
 	"github.com/linnetmq/linnet/mqtt"
@@ -210,16 +209,6 @@ func TestOwnMetrics(t *testing.T) {
 	if text := answer.Body.String(); !strings.Contains(text, "orders_total 0") || !strings.Contains(text, "linnet_") || p99() <= 0 {
 		t.Errorf("p99 is %v, the page:\n%s", p99(), text)
 	}
-}
-
-func TestTenants(t *testing.T) {
-	t.Parallel()
-	server := mqtttest.NewServer(t, new(tenants.Hook))
-
-	bob := mqtttest.Dial(t, server, mqtttest.Login("b", "bob", ""))
-	bob.Subscribe("#", 1)
-	echo(t, mqtttest.Dial(t, server, mqtttest.Login("a", "ann", "")))
-	bob.Ping()
 }
 
 func TestCountingWhatWaits(t *testing.T) {

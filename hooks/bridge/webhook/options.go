@@ -1,6 +1,5 @@
-// Package webhook is a bridge target that sends messages and events to an HTTP address: in the
-// batches of package hooks/webhook, with the same JSON and the same signature, or in the
-// receiver's own format, using templates.
+// Package webhook is a bridge target that sends messages and events to an HTTP address: in JSON
+// batches of bridge.Notice, or in the receiver's own format, using templates.
 package webhook
 
 import (
@@ -30,7 +29,8 @@ type Options struct {
 	// Answer specifies what to read from a response besides its status.
 	Answer Answer
 
-	// Secret, if not empty, signs each request, as in package hooks/webhook.
+	// Secret, if not empty, signs each request: the header X-Linnet-Signature is "sha256=" and the
+	// HMAC-SHA256, in hex, of the header X-Linnet-Timestamp, a dot and the body.
 	Secret string
 	// Header is sent unchanged with each request. It never appears in errors.
 	Header http.Header

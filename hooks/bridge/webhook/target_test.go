@@ -21,7 +21,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/bridge/webhook"
-	events "github.com/linnetmq/linnet/hooks/webhook"
+	"github.com/linnetmq/linnet/internal/eventpost"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/testport"
@@ -33,12 +33,12 @@ const secret = "shared secret"
 type receiver struct {
 	*httptest.Server
 	mu       sync.Mutex
-	answer   func(w http.ResponseWriter, request int, batch []events.Notice)
+	answer   func(w http.ResponseWriter, request int, batch []bridge.Notice)
 	requests int
 	got      []string // payloads of those taken
 }
 
-func newReceiver(t *testing.T, answer func(w http.ResponseWriter, request int, batch []events.Notice)) *receiver {
+func newReceiver(t *testing.T, answer func(w http.ResponseWriter, request int, batch []bridge.Notice)) *receiver {
 	t.Helper()
 	r := &receiver{answer: answer}
 	r.Server = httptest.NewServer(http.HandlerFunc(r.serve))
@@ -48,8 +48,8 @@ func newReceiver(t *testing.T, answer func(w http.ResponseWriter, request int, b
 
 func (r *receiver) serve(w http.ResponseWriter, req *http.Request) {
 	body, _ := io.ReadAll(req.Body)
-	var batch struct{ Events []events.Notice }
-	if json.Unmarshal(body, &batch) != nil || req.Header.Get("X-Linnet-Signature") != events.Sign(secret, req.Header.Get("X-Linnet-Timestamp"), body) {
+	var batch struct{ Events []bridge.Notice }
+	if json.Unmarshal(body, &batch) != nil || req.Header.Get("X-Linnet-Signature") != eventpost.Sign(secret, req.Header.Get("X-Linnet-Timestamp"), body) {
 		http.Error(w, "bad", http.StatusTeapot)
 		return
 	}
@@ -109,9 +109,9 @@ func results(t *testing.T, target bridge.Target, messages ...*bridge.Message) st
 }
 
 // one answers so to each batch that has the message 7.
-func one(status int) func(http.ResponseWriter, int, []events.Notice) {
-	return func(w http.ResponseWriter, _ int, batch []events.Notice) {
-		if slices.ContainsFunc(batch, func(n events.Notice) bool { return *n.Payload == "7" }) {
+func one(status int) func(http.ResponseWriter, int, []bridge.Notice) {
+	return func(w http.ResponseWriter, _ int, batch []bridge.Notice) {
+		if slices.ContainsFunc(batch, func(n bridge.Notice) bool { return *n.Payload == "7" }) {
 			w.WriteHeader(status)
 		}
 	}
@@ -120,19 +120,19 @@ func one(status int) func(http.ResponseWriter, int, []events.Notice) {
 // TestAnswers has what becomes of ten messages by what the receiver answers.
 func TestAnswers(t *testing.T) {
 	t.Parallel()
-	first := func(status int) func(http.ResponseWriter, int, []events.Notice) {
-		return func(w http.ResponseWriter, request int, _ []events.Notice) {
+	first := func(status int) func(http.ResponseWriter, int, []bridge.Notice) {
+		return func(w http.ResponseWriter, request int, _ []bridge.Notice) {
 			if request == 1 {
 				w.WriteHeader(status)
 			}
 		}
 	}
-	always := func(status int) func(http.ResponseWriter, int, []events.Notice) {
-		return func(w http.ResponseWriter, _ int, _ []events.Notice) { w.WriteHeader(status) }
+	always := func(status int) func(http.ResponseWriter, int, []bridge.Notice) {
+		return func(w http.ResponseWriter, _ int, _ []bridge.Notice) { w.WriteHeader(status) }
 	}
 	for _, tt := range []struct {
 		name     string
-		answer   func(http.ResponseWriter, int, []events.Notice)
+		answer   func(http.ResponseWriter, int, []bridge.Notice)
 		attempts int
 		want     string // part of results
 		taken    int
@@ -162,7 +162,7 @@ func TestAnswers(t *testing.T) {
 
 func TestReceiverDown(t *testing.T) {
 	t.Parallel()
-	r := newReceiver(t, func(w http.ResponseWriter, request int, _ []events.Notice) {
+	r := newReceiver(t, func(w http.ResponseWriter, request int, _ []bridge.Notice) {
 		if request <= 2 { // the batch, and the empty one that asks about the login
 			w.WriteHeader(http.StatusUnauthorized)
 		}
@@ -186,7 +186,7 @@ func TestSlowReceiver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var handled atomic.Int64
 		slow := transport(func(req *http.Request) (*http.Response, error) {
-			var batch struct{ Events []events.Notice }
+			var batch struct{ Events []bridge.Notice }
 			if err := json.NewDecoder(req.Body).Decode(&batch); err != nil {
 				t.Error(err)
 			}
@@ -271,7 +271,7 @@ func TestSettingsAreFixed(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				r := &receiver{answer: func(w http.ResponseWriter, _ int, _ []events.Notice) {
+				r := &receiver{answer: func(w http.ResponseWriter, _ int, _ []bridge.Notice) {
 					if time.Since(began) < 5*time.Minute {
 						w.WriteHeader(status)
 					}
@@ -427,7 +427,7 @@ func TestOneMessageHangs(t *testing.T) {
 // does not wait for ever.
 func TestCloseKeepsTheRest(t *testing.T) {
 	t.Parallel()
-	r := newReceiver(t, func(w http.ResponseWriter, _ int, _ []events.Notice) { w.WriteHeader(http.StatusServiceUnavailable) })
+	r := newReceiver(t, func(w http.ResponseWriter, _ int, _ []bridge.Notice) { w.WriteHeader(http.StatusServiceUnavailable) })
 	target, link := open(t, r, webhook.Options{BatchSize: 1})
 	sent := make(chan struct{})
 	go func() {

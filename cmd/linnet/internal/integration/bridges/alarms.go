@@ -45,8 +45,8 @@ func placeholderAlarms(s *bridge.Status) []rest.Alarm {
 
 // stall is how long a target has had work without finishing any.
 type stall struct {
-	done, failed int64
-	since        time.Time // zero if it has no work
+	done  int64
+	since time.Time // zero if it has no work
 }
 
 func (s stall) next(done int64, hasWork bool) stall {
@@ -69,27 +69,26 @@ func (s stall) lasts() bool { return !s.since.IsZero() && time.Since(s.since) >=
 
 // Alarms reports webhooks that have posted nothing for a minute although there were events, or are a minute behind.
 // It omits their URLs, which often contain a secret. It is not safe for concurrent use.
-func (ws *Webhooks) Alarms() (all []rest.Alarm) {
+func (ws *Webhooks) Alarms() []rest.Alarm { return ws.alarms(countsOf) }
+
+func (ws *Webhooks) alarms(counts func(*bridge.Bridge) webhookCounts) (all []rest.Alarm) {
 	stalls, lags := ws.stalls, ws.lags
 	ws.stalls, ws.lags = map[string]stall{}, map[string]lag{}
 	for i, w := range ws.running() {
-		f, s := w.hook.Figures(), stalls[w.name]
-		if _, durable := w.hook.(*durableWebhook); durable || f.Posted != s.done { // dead letters have their own alarm
-			s.failed = f.Failed
-		}
-		s = s.next(f.Posted, f.Waiting > 0 || f.Failed > s.failed)
+		f := counts(w.hook)
+		s := stalls[w.name].next(f.posted, f.waiting > 0) // dead letters have their own alarm
 		ws.stalls[w.name] = s
 		if !stalls[w.name].lasts() { // the time of an outage does not count as slowness
-			ws.lags[w.name] = lags[w.name].next(f.Posted+f.Failed, f.Waiting)
+			ws.lags[w.name] = lags[w.name].next(f.posted+f.failed, f.waiting)
 		}
 		if s.lasts() {
 			all = append(all, rest.Alarm{
-				Name: "webhook", Subject: w.config, Text: fmt.Sprintf("the endpoint of %s is not accepting events (%d queued)", config.Element("webhooks", i), f.Waiting),
+				Name: "webhook", Subject: w.name, Text: fmt.Sprintf("the endpoint of %s is not accepting events (%d queued)", config.Element("webhooks", i), f.waiting),
 				Help: "check the endpoint; the log has the error",
 			})
 		} else if ws.lags[w.name].isBehind() {
 			all = append(all, rest.Alarm{
-				Name: "webhook", Subject: w.config, Text: fmt.Sprintf("the endpoint of %s is more than a minute behind (%d queued)", config.Element("webhooks", i), f.Waiting),
+				Name: "webhook", Subject: w.name, Text: fmt.Sprintf("the endpoint of %s is more than a minute behind (%d queued)", config.Element("webhooks", i), f.waiting),
 				Help: "if the queue is not shrinking, speed up the endpoint, send larger batches, or select fewer events",
 			})
 		}

@@ -6,21 +6,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/linnetmq/linnet/hooks/webhook"
+	"github.com/linnetmq/linnet/hooks/bridge"
 )
-
-type countedWebhook struct {
-	webhookSender
-	stats webhook.Figures
-}
-
-func (w *countedWebhook) Figures() webhook.Figures { return w.stats }
 
 func TestAlarmForASlowWebhook(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, ws := new(countedWebhook), new(Webhooks)
-		ws.all = []*namedHook[string, webhookSender]{{hook: w, name: "events", config: "events"}}
+		var counts webhookCounts
+		ws := new(Webhooks)
+		ws.all = []*namedHook[struct{}, *bridge.Bridge]{{name: "events"}}
 		for _, step := range []struct {
 			name                       string
 			seconds, perSecond, queued int
@@ -36,9 +30,10 @@ func TestAlarmForASlowWebhook(t *testing.T) {
 			var got strings.Builder
 			for range step.seconds {
 				<-time.After(time.Second)
-				w.stats.Posted, w.stats.Waiting = w.stats.Posted+int64(step.perSecond), step.queued
+				counts.posted += int64(step.perSecond)
+				counts.waiting = step.queued
 				got.Reset()
-				for _, a := range ws.Alarms() {
+				for _, a := range ws.alarms(func(*bridge.Bridge) webhookCounts { return counts }) {
 					got.WriteString(a.Text)
 				}
 			}

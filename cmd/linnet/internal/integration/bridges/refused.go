@@ -43,9 +43,7 @@ func (dlq Refused) all() (all []*bridge.Bridge) {
 		all = append(all, q.hook)
 	}
 	for _, w := range dlq.Webhooks.running() {
-		if durable, is := w.hook.(*durableWebhook); is {
-			all = append(all, durable.Bridge)
-		}
+		all = append(all, w.hook)
 	}
 	if dlq.Others != nil {
 		all = append(all, dlq.Others()...)

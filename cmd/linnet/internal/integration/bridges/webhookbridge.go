@@ -2,26 +2,22 @@ package bridges
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
-	bridged "github.com/linnetmq/linnet/hooks/bridge/webhook"
-	"github.com/linnetmq/linnet/hooks/webhook"
+	"github.com/linnetmq/linnet/hooks/bridge/webhook"
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/mqtt"
 )
-
-// durableWebhook is a webhook whose events are queued in the store. It is implemented as a bridge.
-type durableWebhook struct {
-	*bridge.Bridge
-	server *mqtt.Server
-}
 
 // webhookPrefix begins the name of a webhook's queue.
 const webhookPrefix = "webhook-"
 
-// webhookQueueBytes is the approximate size limit of a webhook's queue, as in package hooks/webhook.
+// webhookQueueBytes is the approximate size limit of a webhook's queue.
 const webhookQueueBytes = 64 << 20
 
 // webhookName returns the name of a webhook's queue. By default it is keyed by the address, so that reordering the configuration
@@ -37,59 +33,70 @@ func webhookName(w *config.Webhook, uses map[string]int) string {
 	return name
 }
 
-func newDurableWebhook(srv *mqtt.Server, name string, o *webhook.Options) (*durableWebhook, error) {
-	b, err := webhookBridge(srv, name, o)
-	if err != nil {
-		return nil, err
+// bridgeOptions returns the HTTP bridge that implements a webhook. It reads the secrets; each line of the error names its key.
+func (ws *Webhooks) bridgeOptions(cfg *config.Config, i int, name string) (*bridge.Options, error) {
+	w, key := &cfg.Webhooks[i], config.Element("webhooks", i)
+	o := webhook.Options{URL: w.URL, BatchSize: w.BatchSize, BatchDelay: w.BatchDelay, Attempts: w.Attempts}
+	var errs []error
+	var err error
+	if o.Secret, err = w.Secret.Reveal(); err != nil {
+		errs = append(errs, cfg.KeyError(key+".secret_file", err))
 	}
-	made, err := bridge.New(b)
-	return &durableWebhook{made, srv}, err
-}
-
-// Change applies new settings, and keeps the queue.
-func (w *durableWebhook) Change(s webhookSettings) error {
-	o, err := webhookBridge(w.server, s.name, &s.Options)
-	if err != nil {
-		return err
+	if o.Header, err = config.HeaderOf(w.Header); err != nil {
+		errs = append(errs, cfg.KeyError(key+".header", err))
 	}
-	return w.Bridge.Change(o)
-}
-
-// webhookBridge returns the options of a webhook's bridge.
-func webhookBridge(srv *mqtt.Server, name string, o *webhook.Options) (bridge.Options, error) {
-	to, err := bridged.New(bridged.Options{
-		URL: o.URL, Secret: o.Secret, Header: o.Header, BatchSize: o.BatchSize, BatchDelay: o.BatchDelay, Attempts: o.Attempts, Client: o.Client,
-	})
-	if err != nil {
-		return bridge.Options{}, err
+	if o.Client, err = w.TLS.Client(outbound.NoRedirects); err != nil {
+		errs = append(errs, cfg.KeyError(key, err))
 	}
-	b := bridge.Options{
-		Name: name, Target: &withAddresses{to, srv}, Window: min(2*o.BatchSize, 1<<16-1), Logger: o.Logger,
-		Queue: mqtt.CollectorOptions{MaximumMessages: o.QueueSize, MaximumBytes: webhookQueueBytes, QueuePolicy: mqtt.DropNewest},
+	if errs != nil {
+		return nil, errors.Join(errs...)
+	}
+	target, err := webhook.New(o)
+	if err != nil {
+		return nil, cfg.KeyError(key, err)
+	}
+	b := &bridge.Options{
+		Name: name, Target: &withAddresses{target, ws.server}, Window: min(2*w.BatchSize, 1<<16-1), Logger: ws.log,
+		Queue: mqtt.CollectorOptions{MaximumMessages: w.QueueSize, MaximumBytes: webhookQueueBytes, QueuePolicy: mqtt.DropNewest},
 	}
 	for _, e := range []bridge.Event{bridge.Started, bridge.Connected, bridge.Disconnected, bridge.Subscribed, bridge.Unsubscribed} {
-		if o.Selects(webhook.Event(e)) {
+		if selectsEvent(w, e) {
 			b.Events = append(b.Events, e)
 		}
 	}
-	if o.Selects(webhook.Published) {
-		b.Filters = o.Filters
+	if selectsEvent(w, bridge.Published) {
+		b.Filters = w.Filters
 	}
 	return b, nil
 }
 
-// Figures returns the current counts.
-func (w *durableWebhook) Figures() webhook.Figures {
-	s := w.Status()
-	f := webhook.Figures{Posted: s.Forwarded, Waiting: s.Waiting}
+// selectsEvent reports whether a webhook sends an event. The default is all but Started.
+func selectsEvent(w *config.Webhook, e bridge.Event) bool {
+	if len(w.Events) == 0 {
+		return e != bridge.Started
+	}
+	return slices.Contains(w.Events, string(e))
+}
+
+// webhookCounts are a webhook's events by outcome.
+type webhookCounts struct {
+	posted  int64 // accepted by the receiver
+	dropped int64 // never sent, usually because the queue was full
+	failed  int64 // refused, or given up after all attempts
+	waiting int
+}
+
+func countsOf(b *bridge.Bridge) webhookCounts {
+	s := b.Status()
+	c := webhookCounts{posted: s.Forwarded, waiting: s.Waiting}
 	for reason, n := range s.Dropped {
 		if reason == "refused" {
-			f.Failed += n
+			c.failed += n
 		} else {
-			f.Dropped += n
+			c.dropped += n
 		}
 	}
-	return f
+	return c
 }
 
 // withAddresses adds the addresses of clients that are still connected, which the queue

@@ -14,7 +14,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
-	"github.com/linnetmq/linnet/hooks/webhook"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 )
@@ -26,7 +25,7 @@ func TestWebhookKeepsEvents(t *testing.T) {
 	var back atomic.Bool
 	got := make(chan string, 10)
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var batch struct{ Events []webhook.Notice }
+		var batch struct{ Events []bridge.Notice }
 		if !back.Load() || json.NewDecoder(r.Body).Decode(&batch) != nil {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return

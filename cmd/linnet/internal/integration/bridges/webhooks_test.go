@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
-	"github.com/linnetmq/linnet/hooks/webhook"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -44,7 +44,7 @@ func TestAnswersToWebhooks(t *testing.T) {
 		posts := map[string]string{} // by path
 		receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			var i, status int
-			var batch struct{ Events []webhook.Notice }
+			var batch struct{ Events []bridge.Notice }
 			if _, err := fmt.Sscanf(r.URL.Path, "/%d/%d", &i, &status); err != nil || json.NewDecoder(r.Body).Decode(&batch) != nil {
 				t.Errorf("a request for %s cannot be read", r.URL.Path)
 			}
@@ -75,8 +75,8 @@ func TestAnswersToWebhooks(t *testing.T) {
 			}
 			defer srv.Close()
 			for i, hook := range hooks.running() {
-				f := hook.hook.Figures()
-				for ; f.Posted+f.Failed+f.Dropped == 0; f = hook.hook.Figures() {
+				f := countsOf(hook.hook)
+				for ; f.posted+f.failed+f.dropped == 0; f = countsOf(hook.hook) {
 					<-time.After(10 * time.Millisecond)
 				}
 				var number int
@@ -85,8 +85,8 @@ func TestAnswersToWebhooks(t *testing.T) {
 				}
 				want := &tests[number]
 				mu.Lock()
-				if posts[paths[i]] != want.posts || (f.Failed == 1) != want.isDropped {
-					t.Errorf("%s to all %t: posts %q, figures %+v, want %q, dropped %t", paths[i], want.toAll, posts[paths[i]], f, want.posts, want.isDropped)
+				if posts[paths[i]] != want.posts || (f.failed == 1) != want.isDropped {
+					t.Errorf("%s to all %t: posts %q, counts %+v, want %q, dropped %t", paths[i], want.toAll, posts[paths[i]], f, want.posts, want.isDropped)
 				}
 				mu.Unlock()
 			}
