@@ -34,7 +34,7 @@ type archiveFlags struct {
 func addArchiveFlags(cmd *cobra.Command, std cli.Streams, api *apiFlags) {
 	f, flags, backUpStore := &archiveFlags{apiFlags: api}, cmd.Flags(), cmd.RunE
 	flags.StringVarP(&f.output, "output", "o", "", "`file` for an archive of the whole broker, compressed if it ends with .gz; - for standard output")
-	flags.StringVarP(&f.config, "config", "c", "", "configuration `file` of a broker that is stopped or runs 0.4 (default: $LINNET_CONFIG)")
+	flags.StringVarP(&f.config, "config", "c", "", "configuration `file` of a broker that is stopped (default: $LINNET_CONFIG)")
 	flags.BoolVar(&f.noConfig, "no-config", false, "that broker has no configuration file")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -50,7 +50,7 @@ func addArchiveFlags(cmd *cobra.Command, std cli.Streams, api *apiFlags) {
 			return err
 		}
 		if cfg == nil {
-			return saveArchive(std, f.output, func(w io.Writer) error { return f.export(cmd.Context(), std, w) })
+			return saveArchive(std, f.output, func(w io.Writer) error { return f.export(cmd.Context(), w) })
 		}
 		cli.Eprintf(std.Err, "The broker is stopped, so the archive lacks its flags, and has the LINNET_* variables of this command.\n")
 		return saveArchive(std, f.output, func(w io.Writer) error { return backups.WriteStopped(cmd.Context(), cfg, w) })
@@ -81,15 +81,13 @@ func (f *archiveFlags) stoppedBroker(hasDataFlag bool) (*config.Config, error) {
 	return cfg, nil
 }
 
-func (f *archiveFlags) export(ctx context.Context, std cli.Streams, w io.Writer) error {
+func (f *archiveFlags) export(ctx context.Context, w io.Writer) error {
 	api, err := f.client()
 	if err != nil {
 		return err
 	}
 	body, err := api.open(ctx, http.MethodPost, "/backup/export", nil, http.NoBody, "")
-	if isNotFound(err) {
-		return f.exportLegacy(ctx, std, api, w)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	_, err = io.Copy(w, body)

@@ -84,7 +84,7 @@ func bridgeCells(b *rest.Bridge) []string {
 		dropped += n
 	}
 	drops := digits(max(dropped-b.Resent, int64(b.Refused)))
-	forwarded, received := max(b.TotalForwarded, b.Forwarded), max(b.TotalReceived, b.Received) // webhooks and older brokers have no totals
+	forwarded, received := max(b.TotalForwarded, b.Forwarded), max(b.TotalReceived, b.Received) // an embedder's list may have no totals
 	if b.Refused > 0 {
 		drops += ", " + digits(b.Refused) + " dead-lettered"
 	}

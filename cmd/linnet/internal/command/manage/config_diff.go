@@ -25,13 +25,8 @@ const (
 	wholeList       = 1 << 30
 )
 
-var errNoDifferencesRoute = errors.New("this broker cannot compare its configuration with its files; upgrade it to release 0.7 or later")
-
 func (c *apiClient) differences(ctx context.Context) (d config.Drift, err error) {
 	err = c.call(ctx, http.MethodGet, differencesPath, nil, nil, &d)
-	if e, ok := errors.AsType[*apiError](err); ok && e.status == http.StatusNotFound {
-		return d, errNoDifferencesRoute
-	}
 	return d, err
 }
 
@@ -39,7 +34,7 @@ func (c *apiClient) differences(ctx context.Context) (d config.Drift, err error)
 // error, because scripts parse the rest.
 func (c *apiClient) appendDifferences(ctx context.Context, std cli.Streams) (config.Drift, error) {
 	d, err := c.differences(ctx)
-	if err != nil && !errors.Is(err, errNoDifferencesRoute) {
+	if err != nil && !isNotFound(err) { // an embedded broker has no configuration files
 		cli.Eprintf(std.Err, "linnet: warning: cannot list the differences from the deployed files: %v\n", err)
 	}
 	_, _ = io.WriteString(std.Err, d.Text(briefList)) // like a warning

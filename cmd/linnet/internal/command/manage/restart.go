@@ -36,9 +36,6 @@ func newUpgrade(std cli.Streams) *cobra.Command {
 			if err != nil {
 				return explainFailure(next, err)
 			}
-			if after.Version == before.Version && next.Version != before.Version && next.Version != unknownVersion { // a leader before 0.5 describes only itself
-				return std.Print(fmt.Sprintf("the upgrade to version %s has started, and a node with version %s now leads; check the result with linnet cluster status\n", next.Version, after.Version))
-			}
 			return std.Print(fmt.Sprintf("version %s is running, after a pause of %v\n", after.Version, pause))
 		})
 }
@@ -49,15 +46,6 @@ const unknownVersion = "(unknown)"
 var ownNode = url.Values{"scope": {"node"}}
 
 var errRestartFailed = errors.New("the broker failed to start with the new configuration and is using the previous one; see its log")
-
-// getNode describes the broker. Releases before 0.5 reject the query, and they are the ones that an upgrade replaces.
-func getNode(ctx context.Context, api *apiClient, query url.Values) (node apitypes.Node, err error) {
-	err = api.call(ctx, http.MethodGet, "/node", query, nil, &node)
-	if hasStatus(err, http.StatusUnprocessableEntity) {
-		err = api.call(ctx, http.MethodGet, "/node", nil, nil, &node)
-	}
-	return node, err
-}
 
 // restart restarts a broker within the same process.
 func restart(ctx context.Context, std cli.Streams, f *apiFlags, api *apiClient) error {
@@ -86,7 +74,7 @@ func restart(ctx context.Context, std cli.Streams, f *apiFlags, api *apiClient) 
 
 // requestRestart requests a restart or an upgrade, and returns the instance that was running before.
 func requestRestart(ctx context.Context, api *apiClient, path string) (before apitypes.Node, next rest.Successor, err error) {
-	if before, err = getNode(ctx, api, ownNode); err == nil {
+	if err = api.call(ctx, http.MethodGet, "/node", ownNode, nil, &before); err == nil {
 		err = api.call(ctx, http.MethodPost, path, nil, nil, &next)
 		if errors.Is(err, io.EOF) { // the restart has closed the connection first; the caller checks the outcome
 			next.Version, err = unknownVersion, nil
@@ -118,7 +106,8 @@ func awaitRestart(ctx context.Context, again func(*apiClient) *apiClient, api *a
 	tick := time.NewTicker(restartPollInterval)
 	defer tick.Stop()
 	for {
-		after, err = getNode(ctx, again(api), query)
+		after = apitypes.Node{}
+		err = again(api).call(ctx, http.MethodGet, "/node", query, nil, &after)
 		if err == nil && !after.Started.Equal(before.Started) {
 			return after, time.Since(began).Round(time.Millisecond), nil
 		}

@@ -78,7 +78,7 @@ func showTrace(stream io.Reader, std cli.Streams, asJSON bool) error {
 			if err := json.Unmarshal([]byte(value), &end); err != nil {
 				return err
 			}
-			if end.Code == "finished" || end.Reason == "the time of the trace is over" { // releases up to 0.5 send no code
+			if end.Code == "finished" {
 				return nil
 			}
 			return fmt.Errorf("trace: %s", end.Reason)

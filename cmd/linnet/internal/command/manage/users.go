@@ -74,7 +74,7 @@ func needsDatabase(run apiRun) apiRun {
 
 func isUnknownPath(err error) bool {
 	e, ok := errors.AsType[*apiError](err)
-	return ok && (e.code == restext.CodeUnknownPath || strings.HasPrefix(e.text, "unknown path")) // releases up to 0.5 send no code
+	return ok && e.code == restext.CodeUnknownPath
 }
 
 func (c objectCommands) listPath() string { return userDatabasePath + c.text("KINDs") }

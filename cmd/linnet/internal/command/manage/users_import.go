@@ -168,9 +168,6 @@ func (im *userImport) upload(ctx context.Context, api *apiClient, progress *cli.
 		query.Set("login_method", im.loginMethod)
 	}
 	if im.dryRun {
-		if err := checkDryRun(ctx, api, path); err != nil {
-			return err
-		}
 		query.Set("dry_run", "true")
 	}
 	body, err := api.open(ctx, http.MethodPost, path, query, progress.CountReads(file), kind)
@@ -188,16 +185,6 @@ func (im *userImport) upload(ctx context.Context, api *apiClient, progress *cli.
 	}
 	api.warnings = done.Warnings
 	return progress.Print(describeImport(&done))
-}
-
-// checkDryRun sends an empty file first, because an older broker may ignore dry_run and import the real one.
-func checkDryRun(ctx context.Context, api *apiClient, path string) error {
-	var done userdb.ImportSummary
-	err := api.call(ctx, http.MethodPost, path, url.Values{"dry_run": {"true"}}, nil, &done)
-	if err == nil && !done.DryRun {
-		return errors.New("the broker does not support --dry-run; upgrade it")
-	}
-	return err
 }
 
 func describeImport(done *userdb.ImportSummary) string {

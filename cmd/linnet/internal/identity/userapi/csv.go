@@ -26,7 +26,7 @@ type column struct {
 	field func(*account) any // returns a pointer
 }
 
-// columns lists the columns in the order of an export. For the last two, see exportedColumns.
+// columns lists the columns in the order of an export. That omits the last one, the password.
 var columns = []column{
 	{"username", func(a *account) any { return &a.Name }},
 	{"password_hash", func(a *account) any { return &a.PasswordHash }},
@@ -216,21 +216,8 @@ func parseList[T any](list *[]T, cell, example string) error {
 	return nil
 }
 
-// exportedColumns omits the password. It includes certificates_from only if a user needs it, because release 0.5
-// refuses to import that column.
-func exportedColumns(certificatesFrom bool) []column {
-	if certificatesFrom {
-		return columns[:len(columns)-1]
-	}
-	return columns[:len(columns)-2]
-}
-
 func (r *routes) writeCSV(ctx context.Context, out io.Writer) error {
-	certificatesFrom, err := r.db().UsesCertificatesFrom(ctx)
-	if err != nil {
-		return err
-	}
-	exported := exportedColumns(certificatesFrom)
+	exported := columns[:len(columns)-1]
 	rows, cells := csv.NewWriter(out), namesOf(exported)
 	if err := rows.Write(cells); err != nil {
 		return err
@@ -238,9 +225,6 @@ func (r *routes) writeCSV(ctx context.Context, out io.Writer) error {
 	for u, err := range r.db().Users(ctx, userdb.Query{}) {
 		if err != nil {
 			return err
-		}
-		if !certificatesFrom && !u.CertificatesFrom.IsZero() {
-			return errors.New("the first user with certificates_from was saved during the export")
 		}
 		r.db().PrepareExport(u)
 		a := &account{User: *u}

@@ -171,12 +171,3 @@ func (db *DB) EachCertificateUser(ctx context.Context, q Query, visit func(*User
 		return len(r.Certificates) == 0 || visit(&User{Name: n.Key[1:], Tenant: r.Tenant, Disabled: r.Disabled, Certificates: r.Certificates}), nil
 	})
 }
-
-// UsesCertificatesFrom reports whether any user has that field set.
-func (db *DB) UsesCertificatesFrom(ctx context.Context) (found bool, err error) {
-	err = db.scan(ctx, KindUser, Query{}, func(_ getter, n mqtt.Note) (bool, error) {
-		found = bytes.Contains(n.Value, []byte(`"certificates_from":`)) // much faster than decoding
-		return !found, nil
-	})
-	return found, err
-}

@@ -125,31 +125,6 @@ func checkEngine(found string, cfg *config.Config) error {
 	return nil
 }
 
-// WriteWithStoreBackup writes an archive of a broker that is running in another process. If it has a local store,
-// backUp must return the directory of a new backup of it.
-func WriteWithStoreBackup(ctx context.Context, cfg *config.Config, w io.Writer, backUp func() (dir string, err error)) error {
-	c, err := collect(cfg)
-	if err != nil {
-		return err
-	}
-	if !hasLocalStore(c.Engine) {
-		return writeArchive(ctx, w, &c.Manifest, c.files, "")
-	}
-	dir, err := backUp()
-	if err != nil {
-		return err
-	}
-	copied, err := storage.ReadManifest(dir)
-	if err == nil {
-		err = checkEngine(copied.Engine, cfg)
-	}
-	if err != nil {
-		return err
-	}
-	c.Records, c.Damaged = stores.CountRecords(&copied.Inventory), copied.Inventory.Damaged
-	return writeArchive(ctx, w, &c.Manifest, c.files, dir)
-}
-
 var _ restext.Archives = (*Manager)(nil)
 
 // UseCluster adds a cluster's state to archives, as files by their names in the data directory. Call it before Start.
