@@ -2,7 +2,7 @@
 # Tests the Helm chart with Kubernetes' API server, its controllers and CoreDNS, in separate namespaces. As root, with the
 # packages curl, iproute2 and mosquitto-clients, and with these programs from conda-forge in PATH:
 #   micromamba create -p DIR -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-helm etcd coredns
-# Arguments are passed to "go test". NEW and RELEASE_0_4 are directories of releases that are built already, and
+# Arguments are passed to "go test". NEW and OLD are directories of releases that are built already, and
 # CHART replaces the chart in NEW, for example with deploy/helm/linnet.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -14,8 +14,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 ARCH=$(go env GOARCH)
 [ -n "${NEW:-}" ] || scripts/dist.sh -o "${NEW:=$work/new}" "linux/$ARCH" >/dev/null
-[ -e "${RELEASE_0_4:=${ROOTS:-$PWD/bin/roots}/0.4.0}/SHA256SUMS" ] || scripts/dist.sh -o "$RELEASE_0_4" -r 8cd28430 "linux/$ARCH" >/dev/null
-NEW=$(realpath "$NEW") OLD=$(realpath "$RELEASE_0_4")
+[ -e "${OLD:=${ROOTS:-$PWD/bin/roots}/0.8.0}/SHA256SUMS" ] || scripts/dist.sh -o "$OLD" -r 79f3de53 "linux/$ARCH" >/dev/null
+NEW=$(realpath "$NEW") OLD=$(realpath "$OLD")
 CHART=$(realpath "${CHART:-$(ls "$NEW"/linnet-*.tgz)}")
 export ARCH NEW OLD CHART LINNET_TEST_APART=1
 # shellcheck disable=SC2016 # for the inner shell

@@ -84,7 +84,7 @@ func helmGuide(s *shell) {
 	s.fails("mosquitto_pub -t a -m b"+host, "Connection Refused")
 }
 
-// helmGrowth grows a single broker of chart 0.4 to three and five nodes.
+// helmGrowth grows a single broker of the previous chart to three and five nodes.
 func helmGrowth(s *shell) {
 	s.run(helmInstallOld + "replicas=1")
 	at := podLogin(s)
@@ -94,8 +94,8 @@ func helmGrowth(s *shell) {
 	s.overwrite(at("linnet-1"))
 	s.refused(helmUpgrade+"--set replicas=1", "keep replicas=3")
 
-	// That chart has no check before a rollback, so the broker itself must protect the data.
-	s.run("helm rollback linnet 1")
+	// Without the check before a rollback, the broker itself must protect the data.
+	s.run("helm rollback linnet 1 --no-hooks")
 	s.await("kubectl logs linnet-0 | grep 'belongs to a cluster'")
 	s.run(helmUpgrade + "--set replicas=3 --wait; " + helmHealthy)
 	s.run("mosquitto_sub -t retained -C 1 -W 30 "+at("linnet-0"), "overwritten")
@@ -116,7 +116,7 @@ func helmGrowth(s *shell) {
 	s.fails(helmUpgrade+"--set checks.quorum=false", "covers only three data nodes")
 }
 
-// helmSecrets turns a generated Secret of chart 0.4 into an existing one, as for a move to Argo CD.
+// helmSecrets turns a generated Secret of the previous chart into an existing one, as for a move to Argo CD.
 func helmSecrets(s *shell) {
 	s.run(helmInstallOld + "replicas=1")
 	at := podLogin(s)
@@ -125,6 +125,7 @@ func helmSecrets(s *shell) {
 		adopt  = helmUpgrade + "--set auth.existingSecret=linnet-users; kubectl get secret linnet-users"
 		remedy = "kubectl annotate secret linnet-users helm.sh/resource-policy=keep"
 	)
+	s.run("kubectl annotate secret linnet-users helm.sh/resource-policy-")
 	s.refused(adopt, remedy)
 	s.run(remedy + "; " + adopt + "; kubectl rollout status statefulset/linnet")
 	s.find(at("linnet-0"))
@@ -193,7 +194,7 @@ func helmRecovery(s *shell) {
 	}
 }
 
-// helmEdge upgrades a cluster of chart 0.4 that has an edge node, and replaces the certificates.
+// helmEdge upgrades a cluster of the previous chart that has an edge node, and replaces the certificates.
 func helmEdge(s *shell) {
 	s.run(helmInstallOld + "replicas=3,edge.enabled=true,edge.replicas=1,edge.drainSeconds=1")
 	at := podLogin(s)

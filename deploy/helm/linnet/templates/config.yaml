@@ -26,22 +26,3 @@ metadata:
   labels: {{- include "linnet.labels" $ | nindent 4 }}
 data: {{- include . $ | nindent 2 }}
 {{- end }}
-{{- /* Pods of chart 0.4 mount this ConfigMap, so it stays unchanged for as long as one of them exists. */}}
-{{- $name := include "linnet.name" . }}
-{{- with (lookup "v1" "ConfigMap" .Release.Namespace $name).data }}
-{{- $mounted := false }}
-{{- range (lookup "v1" "Pod" $.Release.Namespace "").items }}
-{{-   if eq (dig "labels" "app.kubernetes.io/instance" "" .metadata) $.Release.Name }}
-{{-     range .spec.volumes }}{{ if eq (dig "configMap" "name" "" .) $name }}{{ $mounted = true }}{{ end }}{{ end }}
-{{-   end }}
-{{- end }}
-{{- if $mounted }}
----
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ $name }}
-  labels: {{- include "linnet.labels" $ | nindent 4 }}
-data: {{ toJson . }}
-{{- end }}
-{{- end }}

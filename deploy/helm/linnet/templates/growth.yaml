@@ -35,8 +35,7 @@ spec:
         - pod
         - --wait=false
         - --field-selector=metadata.name={{ $name }}-0
-        {{- /* Pods of chart 0.4 lack the label, whether they run alone or not. */}}
-        - --selector=linnet-replicas{{ if eq (include "linnet.previousReplicas" .) "1" }}!={{ .Values.replicas }}{{ else }}=1{{ end }}
+        - --selector=linnet-replicas=1
 {{- end }}
 
 {{- $name := include "linnet.name" . }}
