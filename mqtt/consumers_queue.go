@@ -328,7 +328,7 @@ func (rt *route) admitGroups(pub *publication) error {
 // competitor returns the ID of a message's tenant if it must leave room in the queue for other tenants, or "".
 func (q *groupQueue) competitor(m *Message) string {
 	ts := q.server.tenants
-	if ts == nil || !ts.compete() || q.session.tenant() != nil {
+	if ts == nil || !ts.several.Load() || q.session.tenant() != nil {
 		return ""
 	}
 	return ts.chargedID(m.Topic, m.Origin, func() []packets.UserProperty {

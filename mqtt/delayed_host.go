@@ -28,7 +28,7 @@ func newDelayedScheduler(s *Server) *delayed.Scheduler {
 		tenantOf = s.tenantOfDelayed
 	}
 	return delayed.New(delayed.Config{
-		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(), TenantOf: tenantOf, SeveralTenants: func() bool { return s.tenants.compete() },
+		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(), TenantOf: tenantOf, SeveralTenants: func() bool { return s.tenants.several.Load() },
 		Clock: s.clock, Log: s.log, AllowWarning: s.limitedWarnings.allows, ErrClosed: ErrServerClosed,
 		Limits: func() delayed.Limits {
 			limits := &s.current.Load().Capabilities

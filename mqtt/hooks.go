@@ -75,7 +75,7 @@ func (s *Server) attachHook(hook any) error {
 	s.attachBirthRecorder(hook)
 	s.attachCommandRunner(hook)
 	s.attachAccessChecks(hook)
-	s.attachTenantSharing(hook)
+	s.attachTopicReserver(hook)
 	s.attachGroup(hook)
 	switch h := hook.(type) {
 	case hookext.Attacher[*Server]:

@@ -44,10 +44,8 @@ type Tenants struct {
 	lastCreated time.Time  // guarded by changing
 	deleting    sync.Mutex // held by Delete; taken before changing
 
-	several      atomic.Bool  // there is more than one tenant
-	withSessions atomic.Int64 // the number of tenants that have a session
-	ignoreIdle   atomic.Bool  // see accessext.TenantSharing
-	reserver     atomic.Pointer[accessext.TopicReserver]
+	several  atomic.Bool // there is more than one tenant
+	reserver atomic.Pointer[accessext.TopicReserver]
 
 	mu        sync.RWMutex // a leaf
 	byName    map[string]*Tenant
@@ -184,16 +182,9 @@ func (ts *Tenants) find(name string) *Tenant {
 }
 
 // competes reports whether there are other tenants to reserve a part of the server's limits for; t may be nil.
-func (t *Tenant) competes() bool { return t != nil && t.ns.server.tenants.compete() }
+func (t *Tenant) competes() bool { return t != nil && t.ns.server.tenants.several.Load() }
 
-func (ts *Tenants) compete() bool {
-	return ts.several.Load() && (!ts.ignoreIdle.Load() || ts.withSessions.Load() > 1)
-}
-
-func (s *Server) attachTenantSharing(hook any) {
-	if h, ok := hook.(accessext.TenantSharing); ok && s.tenants != nil {
-		s.tenants.ignoreIdle.Store(h.IgnoresIdleTenants())
-	}
+func (s *Server) attachTopicReserver(hook any) {
 	if h, ok := hook.(accessext.TopicReserver); ok && s.tenants != nil {
 		s.tenants.reserver.Store(&h)
 	}

@@ -63,9 +63,6 @@ func (t *Tenant) addSession(s *session) {
 	if t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if len(t.sessions) == 0 {
-			t.ns.server.tenants.withSessions.Add(1)
-		}
 		t.sessions[s] = struct{}{}
 	}
 }
@@ -75,9 +72,6 @@ func (t *Tenant) removeSession(s *session) {
 	if t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if _, listed := t.sessions[s]; listed && len(t.sessions) == 1 {
-			t.ns.server.tenants.withSessions.Add(-1)
-		}
 		delete(t.sessions, s)
 	}
 }

@@ -68,12 +68,6 @@ type RecheckHook[Client any] interface {
 	AttachRecheck(recheck func(affected func(Client) bool))
 }
 
-// TenantSharing is a hook that decides, when it is added, how tenants share the server's limits.
-type TenantSharing interface {
-	// IgnoresIdleTenants reports whether nothing is reserved for tenants without a session.
-	IgnoresIdleTenants() bool
-}
-
 // TopicReserver is a hook that closes some topics to all tenants.
 type TopicReserver interface {
 	// IsReserved reports whether tenants may not publish to a local topic.

@@ -61,7 +61,7 @@ func (c *client) passToKeeper() bool {
 	return false
 }
 
-// resume is Carry for a held connection. The CONNECT is part of the opening, so that a leader of an earlier release
+// resume is Carry for a held connection. The CONNECT is part of the opening, so that a leader that ignores the request
 // cannot treat it as that of a new connection.
 func (l *Uplink) resume(ctx context.Context, h *held) error {
 	request, repeat := h.tracker.Resume()

@@ -36,18 +36,15 @@ const (
 	kindMoved     kind = 7 // to the leader; the client's new address
 	kindMatch     kind = 8 // both ways: a request to compare a password, and its answer; see passwords.go
 
-	// Release 0.4 ignores the following kinds. It sends no kindLimits, so it gets no blocks.
 	kindLimits   kind = 9  // to the leader, as the first frame: the size of the history, and the link's window or 0
 	kindFreed    kind = 10 // to the leader; that many more bytes may be sent on the link
 	kindBlock    kind = 11 // to the edge: an offset, and data that is also stored there in the history
 	kindRepeat   kind = 12 // to the edge: the offset and size of data in the history
 	kindSettings kind = 13 // to the edge, as the first frame and after each change; see DownlinkOptions.Settings
 
-	// Release 0.5 ignores the following kinds, and does not ask for tickets.
 	kindTicket kind = 14 // to the edge: the connection may be resumed, or has been; see stream_keep.go
 	kindPause  kind = 15 // to the edge: the leader is stopping, so leave further input to the next one
 
-	// Release 0.6 ignores the following kind, and does not send it.
 	kindStored kind = 16 // to the edge: the count of resume.Stream.ReportStored
 )
 

@@ -279,7 +279,7 @@ func TestConnectionGetsNoTicket(t *testing.T) {
 	}
 }
 
-// A leader of release 0.5 ignores the request, and grants credit as for a new connection.
+// A leader that ignores the request grants credit as for a new connection.
 func TestLeaderOfAnEarlierRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, resume.Durable)

@@ -11,8 +11,8 @@ import (
 )
 
 // The windows of all streams add up to far more than an edge may hold. With a memory budget, the link as a whole has a
-// window too, as in HTTP/2, and bulk data beyond it stays at the leader. Small frames ignore that window, and so does a
-// leader of release 0.4. So if clients that do not read are using most of it, the edge disconnects them.
+// window too, as in HTTP/2, and bulk data beyond it stays at the leader. Small frames ignore that window.
+// So if clients that do not read are using most of it, the edge disconnects them.
 
 // stalledPeriods is for how many heartbeats a client must have read nothing to be disconnected for that.
 const stalledPeriods = 10

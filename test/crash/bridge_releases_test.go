@@ -16,7 +16,7 @@ import (
 )
 
 // A site downloads values while they are being replaced, and again after a restart. Its subscriber gets each new value
-// once, and no older one after it. With LINNET_LONG=1, earlier releases take either role, since one end of a bridge is
+// once, and no older one after it. With LINNET_LONG=1, the previous release takes either role, since one end of a bridge is
 // upgraded first.
 func TestUpgradeOfOneEndOfABridge(t *testing.T) {
 	t.Parallel()
@@ -26,11 +26,9 @@ func TestUpgradeOfOneEndOfABridge(t *testing.T) {
 	if os.Getenv("LINNET_LONG") != "1" {
 		return
 	}
-	for _, version := range []string{"0.6.0", "0.7.0"} {
-		earlier := program.Release(t, version)
-		t.Run("site of "+version, func(t *testing.T) { downloadTwice(t, earlier, current) })
-		t.Run("remote broker of "+version, func(t *testing.T) { downloadTwice(t, current, earlier) })
-	}
+	earlier := program.Release(t, program.PreviousRelease)
+	t.Run("site of "+program.PreviousRelease, func(t *testing.T) { downloadTwice(t, earlier, current) })
+	t.Run("remote broker of "+program.PreviousRelease, func(t *testing.T) { downloadTwice(t, current, earlier) })
 }
 
 func startBridgeEnd(t *testing.T, p *Process, name string) *bridgeEnd {

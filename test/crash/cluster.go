@@ -161,7 +161,7 @@ func (c *Cluster) prepare(ctx context.Context) error {
 		}}
 		m.onLog = func(message string) {
 			switch message {
-			case "this node is the cluster leader", "this machine leads the cluster": // the latter is from release 0.3.0
+			case "this node is the cluster leader":
 				c.leader.Store(int32(i))
 				if h := c.history.Load(); h != nil {
 					h.addUncounted(Event{Kind: LeaderElected})

@@ -1,11 +1,8 @@
 package crash
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"net"
-	"slices"
 	"strings"
 	"testing"
 
@@ -13,26 +10,14 @@ import (
 	"github.com/linnetmq/linnet/test/program"
 )
 
-// lastWithoutLinks is the last release whose followers relay each client on a connection of its own.
-const lastWithoutLinks = "9db36a3e"
-
-// clusterChangesRelease upgrades clusters of the earlier releases, and rolls them back.
+// clusterChangesRelease upgrades clusters of the previous release, and rolls them back.
 func clusterChangesRelease(t *testing.T) {
-	t.Run("0.3.0/upgrade", func(t *testing.T) { clusterIsUpgraded(t, earlierProgram(t, lastWithoutLinks)) })
-	for version := range program.Releases() {
-		t.Run(version, func(t *testing.T) {
-			earlier := program.Release(t, version)
-			t.Run("upgrade", func(t *testing.T) { clusterIsUpgraded(t, earlier) })
-			t.Run("rollback", func(t *testing.T) { clusterIsRolledBack(t, earlier) })
-			if version == "0.5.0" {
-				t.Run("connections", func(t *testing.T) { connectionsCloseBeside(t, earlier) })
-			}
-			if version == "0.6.0" {
-				t.Run("commands", func(t *testing.T) { commandsBeside(t, earlier) })
-			}
-			t.Run("configuration", func(t *testing.T) { configurationIsUpgraded(t, earlier) })
-		})
-	}
+	t.Run(program.PreviousRelease, func(t *testing.T) {
+		earlier := program.Release(t, program.PreviousRelease)
+		t.Run("upgrade", func(t *testing.T) { clusterIsUpgraded(t, earlier) })
+		t.Run("rollback", func(t *testing.T) { clusterIsRolledBack(t, earlier) })
+		t.Run("configuration", func(t *testing.T) { configurationIsUpgraded(t, earlier) })
+	})
 }
 
 // clusterIsUpgraded upgrades a cluster of an earlier release node by node, under the workload. Every node must
@@ -94,41 +79,6 @@ func clusterIsRolledBack(t *testing.T, earlier string) {
 	rollAll("roll back", earlier)
 	c.Program, c.Edges, c.faults = earlier, true, append(c.faults, noFault)
 	clusterHolds(t, c, Config{Seed: 4, Kills: len(c.faults) - 1, Events: need.Size(200, 1000), Crowd: need.Size(0, 100)})
-}
-
-// connectionsCloseBeside checks that a connection is closed if its node, its last leader or its next leader runs a release
-// that keeps none. The first data node and the first edge node run that release.
-func connectionsCloseBeside(t *testing.T, earlier string) {
-	const oldNode, oldEdge, newEdge = 0, nodeCount, nodeCount + 1
-	c := cluster(t)
-	c.Args = []string{"--admin", "127.0.0.1:0"}
-	r := planKeptRun(t, c, "durable")
-	c.nodes[oldNode].Program, c.nodes[oldEdge].Program = earlier, earlier
-	transfer := func(to int) fault {
-		address := c.nodes[to].Args[slices.Index(c.nodes[to].Args, "--cluster")+1]
-		return fault{fmt.Sprint("transfer to node ", to), func(c *Cluster, _ int) error {
-			return cmp.Or(await(t.Context(), func() error {
-				if int(c.leader.Load()) == to {
-					return nil
-				}
-				out, _ := c.nodes[c.leader.Load()].operate("cluster", "transfer", address)
-				return errors.New(out)
-			}), c.awaitEveryNode(t.Context()))
-		}}
-	}
-	r.must(cmp.Or(r.recover(), transfer(1).do(c, 0)))
-	for _, step := range []struct {
-		edge, next int
-		keeps      bool
-	}{{newEdge, oldNode, false}, {newEdge, 1, false}, {oldEdge, 2, false}, {newEdge, 1, true}} {
-		r.connect = func() (net.Conn, error) { return c.dialNode(t.Context(), step.edge) }
-		if kept, closed := r.under(transfer(step.next)); step.keeps && closed > 0 || !step.keeps && kept > 0 {
-			t.Errorf("%+v: kept %d connections, and closed %d\n%s", step, kept, closed, c.Log())
-		}
-	}
-	if log := c.nodes[newEdge].Log(); !strings.Contains(log, "old_leader") {
-		t.Errorf("the edge node does not report the reason:\n%s", log)
-	}
 }
 
 // configurationIsUpgraded makes changes under leaders of both releases while a cluster is upgraded.

@@ -18,7 +18,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -271,45 +270,5 @@ func (r *commandRun) accept(c *commandClient, code packets.Code) {
 	r.latest[c.device] = c.topic
 	if len(r.outcomes[c.topic]) == 0 {
 		r.pending[c.topic] = true
-	}
-}
-
-// commandsBeside has a node of an earlier release in the cluster. Rules on outcomes are refused, and a purge outlasts a rollback.
-func commandsBeside(t *testing.T, earlier string) {
-	c := cluster(t)
-	c.Args = []string{"--admin", "127.0.0.1:0"}
-	r := planKeptRun(t, c, "durable")
-	r.must(r.recover())
-	leader := int(c.leader.Load())
-	connect := func(id string) *mqtttest.Client {
-		conn, err := c.dialNode(t.Context(), leader)
-		r.must(err)
-		client := mqtttest.NewClient(t, conn, packets.V311)
-		client.Send(&packets.Connect{Version: packets.V311, ClientID: id})
-		mqtttest.Expect[*packets.Connack](client)
-		return client
-	}
-	operate := func(want string, args ...string) {
-		t.Helper()
-		if out, _ := c.nodes[leader].operate(args...); !strings.Contains(out, want) {
-			t.Fatalf("%v: got %q, want %q", args, out, want)
-		}
-	}
-	device := connect("d")
-	device.Subscribe("cmd/#", 1)
-	device.Disconnect(0)
-	r.must(c.roll(t.Context(), c.follower(leader, 1), earlier))
-	r.must(c.awaitStatus(t.Context(), "1s", func(out string, _ bool) bool { return strings.Contains(out, "upgrade the older node") }))
-	operate("upgrade all data nodes first", "rules", "add", "r", "filters=cmd/#", "events=dropped", "to.publish=receipts")
-	backend := connect("backend")
-	backend.Publish("cmd/open", "x", 1, false)
-	backend.Send(&packets.Publish{Topic: "cmd/close", QoS: 1, PacketID: 99, Dup: true})
-	mqtttest.Expect[*packets.Puback](backend)
-	operate("1 message removed, 1 already sent", "sessions", "purge", "d")
-	r.must(c.roll(t.Context(), c.follower(leader, 2), earlier))
-	r.must(c.roll(t.Context(), leader, earlier))
-	r.must(c.awaitNode(t.Context(), leader))
-	if got := connect("d").Message(); got.Topic != "cmd/close" {
-		t.Errorf("the device got %s after the rollback", got.Topic)
 	}
 }

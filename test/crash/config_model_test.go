@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/test/need"
-	"github.com/linnetmq/linnet/test/program"
 )
 
 // configModel predicts the effective configuration of a site from the rules in the manual.
@@ -204,9 +203,6 @@ func (m *configModel) verify() {
 	m.eventually(func() error {
 		versions := map[string]bool{}
 		for _, n := range m.nodes {
-			if n.Program != program.Linnet(m.t) {
-				return nil // an earlier release has no versions
-			}
 			_, text := m.call(n, http.MethodGet, "/metrics?scope=node", nil)
 			versions[configVersion.FindString(text)] = true
 		}

@@ -35,9 +35,7 @@ type keptRun struct {
 func planKeptRun(t *testing.T, c *Cluster, mode string) *keptRun {
 	t.Helper()
 	c.Edges, c.Env = true, append(c.Env, "LINNET_CAPABILITIES_INITIAL_INFLIGHT=65535")
-	if mode != "durable" { // earlier releases lack the setting
-		c.Env = append(c.Env, "LINNET_LISTENERS_0_KEEP_CONNECTIONS="+mode)
-	}
+	c.Env = append(c.Env, "LINNET_LISTENERS_0_KEEP_CONNECTIONS="+mode)
 	t.Cleanup(func() {
 		if err := c.End(); err != nil {
 			t.Error(err)

@@ -12,6 +12,9 @@ import (
 // releasesVariable is the environment variable with a directory of released programs, named linnet-VERSION.
 const releasesVariable = "LINNET_TEST_RELEASES"
 
+// PreviousRelease is the only release that this one runs beside, and rolls back to.
+const PreviousRelease = "0.8.0"
+
 // releases has a line with the version and the commit of each release. scripts/released.sh adds to it.
 //
 //go:embed releases.txt

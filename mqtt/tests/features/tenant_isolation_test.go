@@ -346,39 +346,3 @@ func (sc tenantScenario) addRule(filter, topic string) {
 	}
 	synctest.Wait()
 }
-
-type ignoreIdleTenants struct{ tenantByUsername }
-
-func (ignoreIdleTenants) IgnoresIdleTenants() bool { return true }
-
-func TestNothingReservedForIdleTenants(t *testing.T) {
-	for other, want := range map[string]int{"idle": 50, "with a session": 45, "idle again": 50} {
-		synctest.Test(t, func(t *testing.T) {
-			sc := tenantScenario{testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{
-				Tenants: true, SysTopicResendInterval: -1, Hooks: []any{ignoreIdleTenants{}}, Capabilities: mqtt.Capabilities{MaximumClients: 50},
-			})}
-			sc.create("a", mqtt.TenantQuota{})
-			sc.create("b", mqtt.TenantQuota{})
-			if other != "idle" {
-				testkit.Offline(t, sc.Server, tenantConnect("b", "offline"), "q/#", 1)
-			}
-			if other == "idle again" {
-				if err := sc.Tenants().Delete(t.Context(), "b"); err != nil {
-					t.Fatal(err)
-				}
-				sc.create("b", mqtt.TenantQuota{})
-			}
-			accepted := 0
-			for i := range 50 {
-				c := mqtttest.NewClient(t, sc.Conn(t), packets.V5)
-				if c.Send(tenantConnect("a", fmt.Sprint(i))); !mqtttest.Expect[*packets.Connack](c).Code.Failed() {
-					accepted++
-				}
-				synctest.Wait()
-			}
-			if accepted != want {
-				t.Errorf("other tenant %s: accepted %d, want %d", other, accepted, want)
-			}
-		})
-	}
-}

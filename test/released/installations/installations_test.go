@@ -29,7 +29,7 @@ func programUnderTest(t *testing.T) string {
 }
 
 // TestInstallations repeats the recorded tasks of each release's installations. With LINNET_LONG=1, it also runs
-// the procedures that need the program of the release.
+// the procedures that need the program of the previous release.
 func TestInstallations(t *testing.T) {
 	t.Parallel()
 	need.Unix(t, "signals and file modes")
@@ -50,7 +50,7 @@ func TestInstallations(t *testing.T) {
 					s.check(steps)
 				})
 			}
-			if os.Getenv("LINNET_LONG") == "1" {
+			if os.Getenv("LINNET_LONG") == "1" && version == program.PreviousRelease {
 				t.Run("procedures", func(t *testing.T) { runProcedures(t, version, current) })
 			}
 		})

@@ -74,7 +74,7 @@ func (c *Config) ComparableSettings() string {
 		}
 	}
 	next.walkSharedFiles(func(key string, path *string) {
-		if !inSection(key, "access.jwt") { // the result must equal that of release 0.5, which does not share these
+		if !inSection(key, "access.jwt") { // stored settings since release 0.5 lack these, and must compare as equal
 			*path = names[key]
 		}
 	})

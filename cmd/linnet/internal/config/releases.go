@@ -8,13 +8,13 @@ import (
 	"sync"
 )
 
-// releasedSettings has a line for each setting and each of its choices that a release has: the first such release, and the
-// feature. TestReleasedSettings derives it from the recorded releases. Whatever it lacks is new, so no setting can be forgotten.
+// releasedSettings has a line for each setting and each of its choices that the previous release has: that release, and the
+// feature. TestReleasedSettings derives it from the recorded release. Whatever it lacks is new, so no setting can be forgotten.
 //
 //go:embed releases.txt
 var releasedSettings string
 
-var firstReleases = sync.OnceValue(func() map[string]string {
+var releaseOf = sync.OnceValue(func() map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(releasedSettings) {
 		release, feature, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -27,7 +27,7 @@ var firstReleases = sync.OnceValue(func() map[string]string {
 type Feature struct {
 	// Name is a path without list positions, such as "rules.events", or "rules.to.alarm_duration: condition".
 	Name string
-	// Release is the first release with the feature, such as "0.7.0". It is empty if no earlier release has it.
+	// Release is the previous release, such as "0.8.0", if that has the feature. It is empty for a new feature.
 	Release string
 }
 
@@ -36,7 +36,7 @@ func (c *Config) FeaturesAddedBy(next *Config) (added []Feature) {
 	before, after := c.countFeatures(), next.countFeatures()
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		if after[name] > before[name] {
-			added = append(added, Feature{name, firstReleases()[name]})
+			added = append(added, Feature{name, releaseOf()[name]})
 		}
 	}
 	return added

@@ -150,7 +150,7 @@ func (all StoredChanges) CheckNoListeners() error {
 }
 
 // CanDisconnect reports whether changing or resetting a setting or an entry, given by its ID, needs a confirmation if it disconnects
-// clients. Those that release 0.5 can change never do.
+// clients.
 func CanDisconnect(id string) bool {
 	key, _, _ := strings.Cut(id, "/") //arch:ok not a topic
 	return isUnder(key, []string{string(ListenerList), "tenants", "access.anonymous", "access.client_ids"})

@@ -39,9 +39,6 @@ func prepareAccess(p *plan) startFunc {
 	p.inspect(func() { p.warnings = append(p.warnings, a.Warnings()...) })
 	return func() (running, error) {
 		a.Migrated = b.migrated
-		if p.replica != nil {
-			a.CheckFeatures = p.replica.Committed.CheckFeatures
-		}
 		if err := a.Start(); err != nil {
 			return running{}, err
 		}

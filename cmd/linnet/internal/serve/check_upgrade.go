@@ -3,7 +3,6 @@ package serve
 import (
 	"context"
 	"errors"
-	"net/http"
 	"net/url"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
@@ -26,7 +25,7 @@ func CheckUpgrade(ctx context.Context, std cli.Streams, name string, environ []s
 
 func (p *plan) inspectUpgrade(ctx context.Context, std cli.Streams, get LocalGet) {
 	report := upgradecheck.Run(ctx, &upgradecheck.Installation{
-		Config: p.config, Proxy: http.ProxyFromEnvironment,
+		Config: p.config,
 		Get: func(ctx context.Context, path string, query url.Values, out any) error {
 			return get(ctx, p.config.DataDir, path, query, out)
 		},

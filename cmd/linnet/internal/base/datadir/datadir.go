@@ -45,9 +45,8 @@ func Open(path string) (*Dir, error) {
 		return nil, fmt.Errorf("cannot lock data directory %s: %w; make it writable for this user, or choose another with --data", path, cli.PlainPath(err))
 	}
 	d := &Dir{path, lock}
-	PreserveRelease(path)
-	d.writeLock(writePID)
-	_ = Forget(path) // left by a crash; Announce reports a file that cannot be removed
+	_ = writePID(lock) // on a full disk, others report "another process"
+	_ = Forget(path)   // left by a crash; Announce reports a file that cannot be removed
 	return d, nil
 }
 
@@ -115,7 +114,7 @@ func Holder(name string) string {
 // Close releases the directory. The file stays: removing it would let two
 // processes lock two files of the same name.
 func (d *Dir) Close() error {
-	d.writeLock(func(f *os.File) error { return f.Truncate(0) }) // for MayBeInUse and Crashed
+	_ = d.lock.Truncate(0) // for MayBeInUse and Crashed
 	return d.lock.Close()
 }
 

@@ -16,6 +16,12 @@ import (
 // Where the Record is stored.
 const notebook, recordKey = "release", "record"
 
+// The origins of a store's tenants, besides datadir.UnknownRelease.
+const (
+	release04 datadir.Release = "0.4"
+	release05 datadir.Release = "0.5"
+)
+
 // writeTimeout bounds how long a hung disk delays a start.
 const writeTimeout = 10 * time.Second
 
@@ -35,9 +41,6 @@ type Record struct {
 	// MissesDeletions reports that deleted tenants may lack a record, because Run has failed.
 	MissesDeletions bool `json:"-"`
 }
-
-// TenantsFrom04 reports whether the store's tenants came directly from release 0.4.
-func (r Record) TenantsFrom04() bool { return r.Origin == datadir.Release04 }
 
 // Run migrates the store of a server that does not serve yet. A failure does not prevent the start, because only a
 // running broker can drain a full store. The result is then still safe to use, and the next start tries again.
@@ -59,43 +62,47 @@ type migration struct {
 	Record
 	server *mqtt.Server
 	log    *slog.Logger
-	stored Record // zero if the store has none
 }
 
-// run repeats every step at every start, because an earlier release may have served meanwhile.
+// run migrates a store once. The record is written last, so an interrupted migration is repeated.
 func (m *migration) run(ctx context.Context) error {
 	m.MissesDeletions = true
-	if err := m.read(notebook, recordKey, &m.stored); err != nil {
+	var stored Record
+	if err := m.read(notebook, recordKey, &stored); err != nil {
 		return err
 	}
+	if stored.Origin != "" {
+		m.Record = stored
+	} else if err := m.migrateUnrecorded(ctx); err != nil {
+		return err
+	}
+	m.Release = datadir.CurrentRelease()
+	if m.Record == stored {
+		return nil
+	}
+	return m.write(ctx, notebook, recordKey, m.Record)
+}
+
+// migrateUnrecorded adapts a store without a record, which is new or from a release up to 0.5.
+func (m *migration) migrateUnrecorded(ctx context.Context) error {
 	found, err := m.examineTenants()
 	if err != nil {
 		return err
 	}
-	if m.Record = m.stored; m.Origin == "" {
-		m.Origin, m.BacklogUntil, m.CreatedAt = found.origin(), m.backlogUntil(), m.createdAt()
-	}
-	m.Release = datadir.CurrentRelease()
-	m.MissesDeletions = m.Origin != datadir.Release05 && len(found.deleted) > 0
-	for _, step := range []func(context.Context, *tenantEvidence) error{m.unlockUsers, m.recordDeletions, m.save, m.prepareRollback} {
-		if err := step(ctx, found); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (m *migration) save(ctx context.Context, found *tenantEvidence) error {
-	if m.Record == m.stored {
-		return nil
-	}
-	if m.stored.Origin == "" && m.TenantsFrom04() {
-		m.log.Info("migrating the tenants of release 0.4; they keep control of their users, and idle tenants reserve no part of the broker's limits")
+	m.Origin = found.origin()
+	m.BacklogUntil = m.backlogUntil()
+	m.CreatedAt = m.createdAt()
+	m.MissesDeletions = m.Origin != release05 && len(found.deleted) > 0
+	if m.Origin == release04 {
+		m.log.Info("migrating the tenants of release 0.4; they keep control of their users")
 		if found.logIsFull {
 			m.log.Warn("the change log may no longer list every tenant that release 0.4 has deleted; before you reuse the name of one, revoke its certificates and tokens")
 		}
+		if err := m.unlockUsers(); err != nil {
+			return err
+		}
 	}
-	return m.write(ctx, notebook, recordKey, m.Record)
+	return m.recordDeletions(ctx, found)
 }
 
 // read decodes a JSON record. It leaves v unchanged if there is none.

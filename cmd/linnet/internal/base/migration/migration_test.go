@@ -36,7 +36,7 @@ func (d *disk) Apply(b *kv.Batch, durable bool) error {
 	return d.KV.Apply(b, durable)
 }
 
-// site is a store that several releases use in turn, after a rollback or as leaders of a cluster.
+// site is a store that several releases use in turn.
 type site struct {
 	t      *testing.T
 	disk   *disk
@@ -111,12 +111,12 @@ func (s *site) backUp() (restore func()) {
 
 // model is what docs/dev/migrations.md promises about a store.
 type model struct {
-	servedBy05, migratedFrom04 bool
+	servedBy05, migrated bool
 	// names has the users, which are "locked", "unlocked" or "of 0.4" until migrated, and the "deleted" tenants.
 	names map[string]string
 }
 
-func (m *model) clone() model { return model{m.servedBy05, m.migratedFrom04, maps.Clone(m.names)} }
+func (m *model) clone() model { return model{m.servedBy05, m.migrated, maps.Clone(m.names)} }
 
 // serve starts this release, compares it with the model, and has an operator disable a user.
 func (s *site) serve(m *model, writes int64, user string) {
@@ -126,16 +126,16 @@ func (s *site) serve(m *model, writes int64, user string) {
 	s.disk.writesLeft.Store(unlimited)
 	<-time.After(time.Minute) // the store finds that it has space again
 	finished := !strings.Contains(s.log.String(), "cannot finish")
-	if writes == unlimited && !finished || r.TenantsFrom04() != (m.migratedFrom04 || !m.servedBy05) {
+	if writes == unlimited && !finished || (r.Origin == release04) == m.servedBy05 {
 		s.t.Fatalf("got %+v for %+v: %s", r, m, &s.log)
 	}
-	m.migratedFrom04 = m.migratedFrom04 || finished && !m.servedBy05
+	m.migrated = m.migrated || finished
 	db, err := userdb.Open(s.server, userdb.Options{UnlockedVersion: func() uint64 { return r.UsersVersion }})
 	s.check(err)
 	defer db.Stop()
 	for name, state := range m.names {
 		if state == "deleted" {
-			if r.TenantsFrom04() && !r.MissesDeletions && s.get(deletedNotebook, name) == "" {
+			if r.Origin == release04 && !r.MissesDeletions && s.get(deletedNotebook, name) == "" {
 				s.t.Fatalf("the deletion of %s is forgotten", name)
 			}
 			continue
@@ -164,6 +164,9 @@ func TestHistories(t *testing.T) {
 			events := strings.Fields("0.4 0.4 0.4 0.5 start start start interrupted interrupted backup restore")
 			for step := range 20 {
 				event, user := events[random.IntN(len(events))], fmt.Sprint("user", random.IntN(5))
+				if m.migrated && strings.HasPrefix(event, "0.") { // those releases can return only with a backup from before
+					continue
+				}
 				t.Log(seed, event, user)
 				switch event {
 				case "0.4":
@@ -196,7 +199,10 @@ func TestOnlyRealDeletionsAreRecorded(t *testing.T) {
 	s.createTenant("again")
 	for name, status := range map[string]int{"gone": 204, "again": 204, "misspelled": 404} {
 		s.logDeletion(name, status)
-		if s.run(); (s.get(deletedNotebook, name) != "") != (name == "gone") {
+	}
+	s.run()
+	for _, name := range []string{"gone", "again", "misspelled"} {
+		if (s.get(deletedNotebook, name) != "") != (name == "gone") {
 			t.Errorf("%s: %q", name, s.get(deletedNotebook, name))
 		}
 	}
@@ -210,9 +216,6 @@ func TestNewStoreIsNeverTakenForAnOldOne(t *testing.T) {
 		s.logDeletion("a", 204)
 		if r := s.run(); r != (Record{Release: datadir.CurrentRelease(), Origin: datadir.UnknownRelease, BacklogUntil: r.BacklogUntil, CreatedAt: r.CreatedAt}) {
 			t.Errorf("got %+v", r)
-		}
-		if got := s.get(deletedNotebook, gapsKey); (got == "null") != tenants {
-			t.Errorf("tenants %t: release 0.5 would find %q", tenants, got)
 		}
 	}
 }

@@ -34,9 +34,9 @@ type tenantEvidence struct {
 func (e *tenantEvidence) origin() datadir.Release {
 	switch {
 	case e.hasGaps:
-		return datadir.Release05
+		return release05
 	case e.enabled && (e.hasTenants || len(e.deleted) > 0):
-		return datadir.Release04
+		return release04
 	}
 	return datadir.UnknownRelease
 }
@@ -82,15 +82,11 @@ func deletionIn(value []byte) (name string, at time.Time) {
 	return c.Details.Tenant, c.At.UTC().Truncate(time.Second)
 }
 
-// unlockUsers lets tenants change the restrictions that release 0.4 has stored, as they could then. Release 0.5 stores
-// an operator's restrictions in the same form, so the version stops rising once that may have served.
-func (m *migration) unlockUsers(_ context.Context, found *tenantEvidence) error {
-	if !m.TenantsFrom04() || found.origin() != datadir.Release04 {
-		return nil
-	}
+// unlockUsers lets tenants change the restrictions that release 0.4 has stored, as they could then.
+func (m *migration) unlockUsers() error {
 	var meta struct{ Version uint64 }
 	err := m.read(usersNotebook, usersMetaKey, &meta)
-	m.UsersVersion = max(m.UsersVersion, meta.Version)
+	m.UsersVersion = meta.Version
 	return err
 }
 
@@ -116,12 +112,4 @@ func (m *migration) recordDeletions(ctx context.Context, found *tenantEvidence) 
 	}
 	m.MissesDeletions = false
 	return nil
-}
-
-// prepareRollback keeps release 0.5 from mistaking a later store for one of 0.4.
-func (m *migration) prepareRollback(ctx context.Context, found *tenantEvidence) error {
-	if !found.enabled || found.hasGaps || m.TenantsFrom04() {
-		return nil
-	}
-	return m.write(ctx, deletedNotebook, gapsKey, nil)
 }

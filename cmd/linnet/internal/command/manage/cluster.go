@@ -20,7 +20,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
 	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/internal/retry"
@@ -52,9 +51,6 @@ func newClusterStatus(std cli.Streams) *cobra.Command {
 			}
 			if err == nil && wait > 0 && !s.Clustered {
 				return errors.New("no other node would serve this broker's clients during a restart; check its cluster settings")
-			}
-			if conflicts := replica.AccessConflicts(&s); err == nil && wait > 0 && len(conflicts) > 0 {
-				return fmt.Errorf("it is not safe to upgrade a node: %s: %s", strings.Join(conflicts, ", "), replica.AccessConflictRemedy)
 			}
 			if err == nil && wait > 0 && !safe {
 				return fmt.Errorf("it is not safe to restart a node: %s", cmp.Or(strings.Join(slices.Concat(s.RestartBlockers, s.Problems), "; "), "not all nodes are responding"))
@@ -130,7 +126,7 @@ func isHealthy(s *rest.ClusterState) bool {
 // restarted. During a rolling restart their releases and settings may differ, and some may list a node that
 // was removed.
 func allParticipate(s *rest.ClusterState) bool {
-	return len(s.Problems) == 0 && len(s.RestartBlockers) == 0 && len(replica.AccessConflicts(s)) == 0 &&
+	return len(s.Problems) == 0 && len(s.RestartBlockers) == 0 &&
 		!slices.ContainsFunc(s.Machines, func(m rest.ClusterMachine) bool { return m.State == "joining" || m.State == "silent" })
 }
 

@@ -44,9 +44,6 @@ func TestClusterHealth(t *testing.T) {
 		"removed": {func(_ *rest.ClusterState, b *rest.ClusterMachine) {
 			b.State, b.Problems = "outside", []string{"remove it"}
 		}, false, true},
-		"access differs before the upgrade from 0.4": {func(s *rest.ClusterState, b *rest.ClusterMachine) {
-			s.Machines[0].Release, b.Problems = "0.4.0", []string{"settings differ from a:1; make these sections identical: access"}
-		}, false, false},
 		"an edge node's problem": {func(s *rest.ClusterState, _ *rest.ClusterMachine) {
 			s.Edges = []rest.ClusterEdge{{Problems: []string{"unknown listener"}}}
 		}, false, true},

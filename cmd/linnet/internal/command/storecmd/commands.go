@@ -128,7 +128,6 @@ func (s *storeCommand) withStore(do func(stores.Offline) error) func(*cobra.Comm
 			return fmt.Errorf(`%s belongs to a cluster node, and any store in it is from before the cluster was formed; run "linnet backup" while the cluster is running, `+
 				"and use that backup, or move the directory %q aside to revert to a single broker", s.data, datadir.ClusterDir)
 		}
-		datadir.PreserveRelease(s.data)
 		store, err := stores.Find(s.data)
 		if err != nil {
 			return err

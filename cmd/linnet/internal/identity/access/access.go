@@ -35,8 +35,6 @@ import (
 type Access struct {
 	// Migrated describes the store. Set it before Start.
 	Migrated migration.Record
-	// CheckFeatures refuses what a data node of the cluster does not support. It is nil for a single broker. Set it before Start.
-	CheckFeatures func(...config.Feature) error
 
 	hookMeters slowness.Group
 
@@ -226,9 +224,6 @@ func (h lifecycle) AttachRecheck(recheck func(func(*mqtt.Client) bool)) { h.a.re
 // AttachDryRunner receives the server's access checks.
 func (h lifecycle) AttachDryRunner(d accessext.DryRunner[*mqtt.Client]) { h.a.dryRunner = d }
 
-// IgnoresIdleTenants preserves the capacity that an installation of release 0.4 was sized for.
-func (h lifecycle) IgnoresIdleTenants() bool { return h.a.Migrated.TenantsFrom04() }
-
 // IsReserved reports whether the enforced group denies publishing to a tenant's local topic.
 func (h lifecycle) IsReserved(topic string) bool { return h.a.isReserved(topic, true) }
 
@@ -249,7 +244,6 @@ func (h lifecycle) Stop() error {
 var (
 	_ accessext.GroupOwner               = lifecycle{}
 	_ accessext.DryRunHook[*mqtt.Client] = lifecycle{}
-	_ accessext.TenantSharing            = lifecycle{}
 	_ accessext.TopicReserver            = lifecycle{}
 	_ mqtt.OnStarting                    = lifecycle{}
 	_ hookext.Stopper                    = lifecycle{}

@@ -33,12 +33,6 @@ func (a *Access) openDatabase() (*userdb.DB, error) {
 	db, err := userdb.Open(a.server, userdb.Options{
 		OnUsersDeleted: a.logOrphanedSessionsAsync, Reviewer: currentReviewer{a}, Logger: a.log,
 		UnlockedVersion: func() uint64 { return a.Migrated.UsersVersion },
-		CheckFeature: func(name, release string) error {
-			if a.CheckFeatures == nil {
-				return nil
-			}
-			return a.CheckFeatures(config.Feature{Name: name, Release: release})
-		},
 	})
 	if err != nil {
 		return nil, err

@@ -43,7 +43,7 @@ func (a *Access) manageUsers(o *rest.Options) {
 		})
 		host.SetDeviceUsers(deviceUsers{a})
 		userapi.API{
-			DB: a.database.Load, Enabled: func() bool { return a.UserDatabase() != nil }, From04: a.Migrated.TenantsFrom04(),
+			DB: a.database.Load, Enabled: func() bool { return a.UserDatabase() != nil },
 			Explain: func(ctx context.Context, q userdb.Request) (auth.Explanation, error) {
 				return a.current.Load().test(ctx, q)
 			},

@@ -27,7 +27,7 @@ type Served struct {
 	Root      *x509.Certificate
 	Roots     *x509.CertPool // has only Root
 	listeners map[string]*tls.Certificate
-	byAddress map[string]*tls.Certificate // the same with AddAddressNames; empty from a leader of release 0.6
+	byAddress map[string]*tls.Certificate // the same with AddAddressNames
 }
 
 // Listener returns the server certificate of a listener, or nil. s may be nil.

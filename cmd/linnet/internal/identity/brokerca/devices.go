@@ -132,7 +132,7 @@ func (s *Service) sign(ctx context.Context, by caller, u *userdb.User, r *apityp
 		return nil, "", err
 	}
 	owner := authority.Owner{Tenant: u.Tenant, TenantID: s.tenant(u.Tenant).ID(), ByTenant: by.isConfined()}
-	// Release 0.6 takes the start of the validity for the date of issue, after a rollback or as the leader of a cluster.
+	// The check of certificates_from takes the start of the validity for the date of issue.
 	validity := authority.Validity{Days: r.Days, MayBegin: func(start time.Time) bool { return s.AcceptsDate(u, start) }}
 	cert, err = s.CA.IssueDevice(ctx, u.Name, owner, key, validity)
 	return cert, private, err

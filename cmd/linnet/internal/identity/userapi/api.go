@@ -29,8 +29,6 @@ type API struct {
 	Enabled func() bool
 	// Explain decides a request as the broker would. It passes ctx, which has the unsaved changes, to the database.
 	Explain func(ctx context.Context, q userdb.Request) (auth.Explanation, error)
-	// From04 is set if the commands of release 0.4 may be in use, but not those of 0.5.
-	From04 bool
 }
 
 // routes holds what the operations share.
@@ -38,7 +36,6 @@ type routes struct {
 	restext.Host
 	db        func() *userdb.DB
 	explain   func(context.Context, userdb.Request) (auth.Explanation, error)
-	from04    bool
 	importing atomic.Pointer[importer] // nil unless an import is running
 
 	tenantHashing sync.Mutex // confined logins hash one password at a time
@@ -46,7 +43,7 @@ type routes struct {
 
 // Register adds the operations under /api/v1/user-database, and comqtt's under /api/v1/auth.
 func (a API) Register(host restext.Host) {
-	r := &routes{Host: whileEnabled(host, a.Enabled), db: a.DB, explain: a.Explain, from04: a.From04}
+	r := &routes{Host: whileEnabled(host, a.Enabled), db: a.DB, explain: a.Explain}
 	r.users().register(r)
 	r.groups().register(r)
 	r.roles().register(r)

@@ -11,7 +11,6 @@ import (
 // ErrNoUsers is the response of the routes under /users while they have nothing to work on.
 var ErrNoUsers error = huma.Error501NotImplemented("this server has no password file; set access.password_file or access.user_database")
 
-// notEnabled begins as the error for a route that does not exist, which is what the commands of release 0.5 look for.
 const notEnabled = "unknown path, because access.user_database is not enabled"
 
 // whileEnabled returns a host whose routes respond with 404 while the database is turned off.

@@ -112,8 +112,6 @@ type page[V any] struct {
 type NameInput struct {
 	Name    string  `path:"name" doc:"Encode slashes as %2F."`
 	DotName dotName `query:"dot_name" enum:".,.." doc:"Replaces the name in the path. Browsers cannot send these two names in a path."`
-
-	userAgent string
 }
 
 // dotName is "." or "..".
@@ -129,8 +127,7 @@ func (dotName) TransformSchema(_ huma.Registry, s *huma.Schema) *huma.Schema {
 }
 
 // Resolve implements huma.Resolver.
-func (in *NameInput) Resolve(ctx huma.Context) []error {
-	in.userAgent = ctx.Header("User-Agent")
+func (in *NameInput) Resolve(huma.Context) []error {
 	in.Name = cmp.Or(string(in.DotName), in.Name)
 	return nil
 }
@@ -190,9 +187,6 @@ func (c *collection[T, V]) register(r *routes) {
 			o, err := c.find(ctx, r, in.Name)
 			if err != nil {
 				return nil, r.problem(err)
-			}
-			if r.mayBeOldCommand(in) {
-				hideNewFields(o)
 			}
 			_, version := c.identify(o)
 			return &tagged[V]{etag(version), c.view(o)}, nil
@@ -279,9 +273,6 @@ func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) 
 	}
 	return r.change(ctx, func(tx *userdb.Tx) error {
 		previous, err := c.current(ctx, r, in.Name, in.IfMatch)
-		if in.IfMatch != "" && r.mayBeOldCommand(&in.NameInput) {
-			restoreNewFields(o, previous)
-		}
 		if err == nil {
 			err = r.confineChange(ctx, o, previous)
 		}

@@ -22,8 +22,6 @@ type Options struct {
 	Reviewer Reviewer
 	// UnlockedVersion, if set, returns the last version at which restrictions were stored without their author.
 	UnlockedVersion func() uint64
-	// CheckFeature, if set, can refuse a write that raises the format, given the first release that reads that format.
-	CheckFeature func(name, release string) error
 	// Logger may be nil.
 	Logger *slog.Logger
 }
@@ -37,10 +35,9 @@ type DB struct {
 	private atomic.Pointer[auth.Private]
 	log     *slog.Logger
 
-	onUsersDeleted  func(usernames []string)         // may be nil
-	reviewer        Reviewer                         // may be nil
-	unlockedVersion func() uint64                    // may be nil
-	checkFeature    func(name, release string) error // may be nil
+	onUsersDeleted  func(usernames []string) // may be nil
+	reviewer        Reviewer                 // may be nil
+	unlockedVersion func() uint64            // may be nil
 
 	// lifetime ends with Stop. Writes use it instead of their caller's context, so that their outcome is known.
 	lifetime   context.Context
@@ -72,7 +69,7 @@ type DB struct {
 func Open(server *mqtt.Server, o Options) (*DB, error) {
 	db := &DB{
 		server: server, book: server.Notebook(notebook), log: o.Logger, onUsersDeleted: o.OnUsersDeleted, reviewer: o.Reviewer, unlockedVersion: o.UnlockedVersion,
-		checkFeature: o.CheckFeature, importSlot: make(chan struct{}, 1), writeSlot: make(chan struct{}, 1), tidyWanted: make(chan struct{}, 1),
+		importSlot: make(chan struct{}, 1), writeSlot: make(chan struct{}, 1), tidyWanted: make(chan struct{}, 1),
 	}
 	if db.log == nil {
 		db.log = slog.New(slog.DiscardHandler)

@@ -1,8 +1,6 @@
 package userdb
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -62,23 +60,6 @@ func TestReserved(t *testing.T) {
 		if got := [2]bool{db.Reserved(Publish, filter), db.Reserved(Receive, filter)}; got != want {
 			t.Errorf("%s: got %v, want %v", filter, got, want)
 		}
-	}
-}
-
-func TestClusterCanRefuseRaisingTheFormat(t *testing.T) {
-	t.Parallel()
-	db := newDB(t, &User{Name: "a", Tenant: "acme"})
-	db.checkFeature = func(_, release string) error { return errors.New("needs " + release) }
-	put(t, db, &User{Name: "b", Tenant: "acme"}) // the database has that format already
-	write := func(tx *Tx) error { return tx.Put(&User{Name: "c", LoginMethod: ByCertificate}) }
-	_, importErr := db.Import(t.Context(), nil, write)
-	for _, err := range []error{importErr, db.Update(t.Context(), write)} {
-		if fmt.Sprint(err) != "login_method: needs 0.5.0" {
-			t.Errorf("got %v", err)
-		}
-	}
-	if m, err := db.readMeta(); err != nil || m.Format != tenantFormat {
-		t.Errorf("format %d, %v", m.Format, err)
 	}
 }
 

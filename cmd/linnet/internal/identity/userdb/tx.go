@@ -184,27 +184,16 @@ func (tx *Tx) put(o Object, mode putMode) error {
 	return tx.run.count(tx, key, current == nil)
 }
 
-// raiseFormat notes the format that a record needs. A node that cannot read it could not lead, so the cluster may refuse it.
-func (tx *Tx) raiseFormat(r *record) error {
-	var needed int
-	var field, feature, release string // the release is empty until one has the format
+// raiseFormat notes the format that a record needs.
+func (tx *Tx) raiseFormat(r *record) {
 	switch {
 	case slices.ContainsFunc(r.Certificates, func(c Certificate) bool { return c.ByTenant }):
-		needed, field, feature, release = issuerFormat, "certificates", "certificates issued by tenants", "0.7.0"
-	case r.LoginMethod.Limited():
-		needed, field, feature, release = limitsFormat, "login_method", "login methods", "0.5.0"
-	case r.Enforced != nil:
-		needed, field, feature, release = limitsFormat, "enforced_group", "enforced groups", "0.5.0"
+		tx.format = max(tx.format, issuerFormat)
+	case r.LoginMethod.Limited(), r.Enforced != nil:
+		tx.format = max(tx.format, limitsFormat)
 	case r.Tenant != "":
-		needed, field, feature, release = tenantFormat, "tenant", "tenants", "0.4.0"
+		tx.format = max(tx.format, tenantFormat)
 	}
-	if check := tx.db.checkFeature; check != nil && needed > max(tx.format, tx.db.meta.Format) {
-		if err := check(feature, release); err != nil {
-			return invalid(field, "%v", err)
-		}
-	}
-	tx.format = max(tx.format, needed)
-	return nil
 }
 
 // store validates a record, and writes it in place of current.
@@ -218,9 +207,7 @@ func (tx *Tx) store(key string, current []byte, r *record) error {
 	if err := tx.resolveLinks(key, r); err != nil {
 		return err
 	}
-	if err := tx.raiseFormat(r); err != nil {
-		return err
-	}
+	tx.raiseFormat(r)
 	r.sort()
 	r.version = tx.version
 	if _, r.id = header(current); r.id == 0 && key[:1] != userPrefix {

@@ -21,7 +21,7 @@ import (
 // file. Each node hashes the range as of that log entry, and reports the result.
 //
 // A replica may be ahead of the entry that it is applying, after a restart or a snapshot. It then already has the file,
-// so putFile skips the entry. Earlier releases store the file and do nothing else.
+// so putFile skips the entry.
 
 // checksumFile is the name of that file.
 const checksumFile = "checksum-request"
@@ -177,7 +177,7 @@ func (n *Node) requestChecksum(t *Term, own *report, peers []*peer) {
 		r, answers := o.lastReport()
 		differs = differs || o.differingChecksum().Index > 0
 		if answers && n.sameGeneration(r) && !n.isOutside(o.address) {
-			missing = missing || r.Named && !r.Blank && r.Applied >= last.Index && r.Checksum.Index != last.Index
+			missing = missing || !r.Blank && r.Applied >= last.Index && r.Checksum.Index != last.Index
 			full = full || r.pausesChecksums()
 		}
 	}

@@ -79,7 +79,7 @@ func OpenEdge(o EdgeOptions) (*Edge, error) {
 		return nil, err
 	}
 	e := &Edge{opts: o, port: newPort(o.TLS), watched: map[string]bool{}, views: map[string]view{}, changed: make(chan struct{}), report: make(chan struct{})}
-	e.dial, e.dialTests = withHandshake(e.port.dial, e.clusterID, e.identify), map[string]*dialTest{}
+	e.dial, e.dialTests = withHandshake(e.port.dial, e.clusterID), map[string]*dialTest{}
 	e.mux.dial, e.mux.callbacks = e.dial, e.port
 	for _, address := range o.Join {
 		e.wg.Go(func() { e.discover(address) })
@@ -239,7 +239,7 @@ func readView(conn net.Conn, lines *bufio.Reader) (v view, err error) {
 		err = CertificateError(v.Refused)
 	}
 	if errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w; the node may be stopping, or may run a release without edge nodes", err)
+		err = fmt.Errorf("%w; the node may be stopping", err)
 	}
 	return v, err
 }

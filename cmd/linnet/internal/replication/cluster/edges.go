@@ -162,6 +162,11 @@ func (n *Node) readEdge(conn net.Conn, asked chan<- time.Duration) {
 		if err != nil {
 			return
 		}
+		if refusal := checkRelease(s.Name, s.Release); refusal != nil {
+			n.port.logRefusal(conn, refusal)
+			_ = json.NewEncoder(conn).Encode(view{Refused: refusal.Error()}) // the edge node may have gone
+			return
+		}
 		if s.Heard = time.Now(); s.Joined.IsZero() {
 			s.Joined = s.Heard
 			n.opts.Logger.Info("edge node joined", "node", s.Name, "remote", s.Remote)

@@ -143,13 +143,13 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p ForcePreview,
 	return p, errPeerAhead
 }
 
-// position identifies a log entry. Releases up to 0.4 do not report the term, which is then 0.
+// position identifies a log entry.
 type position struct{ term, index uint64 }
 
 // after reports whether a log that ends at p is more up to date. The term comes first (the Raft paper, section 5.4.1),
 // because a former leader may have many entries that were never committed.
 func (p position) after(other position) bool {
-	if p.term != other.term && p.term != 0 && other.term != 0 {
+	if p.term != other.term {
 		return p.term > other.term
 	}
 	return p.index > other.index

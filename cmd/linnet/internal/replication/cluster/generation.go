@@ -129,7 +129,7 @@ func (r *report) ago(t time.Time) time.Duration {
 	return math.MaxInt64
 }
 
-// age returns how long ago the generation began. Earlier releases do not report it.
+// age returns how long ago the generation began.
 func (r *report) age() time.Duration { return r.ago(r.Forced) }
 
 // servedAfter reports whether r's cluster has served since another node was forced. For the time before r's

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -13,14 +12,13 @@ import (
 	"io"
 	"io/fs"
 	"net"
-	"slices"
 )
 
 // TLS does not identify a node: nodes may share a certificate, and a certificate says nothing about the data directory.
 // So a connection starts with a handshake that names the cluster and the node that it is meant for, and any other node
 // refuses it. Otherwise a stale DNS answer could make one disk count twice toward the quorum.
 
-// kindNamed is added to the kind of a connection that starts with a handshake. Releases up to 0.4 close such a connection.
+// kindNamed is added to the kind of a connection that starts with a handshake.
 const kindNamed kind = 0x80
 
 // nodeID is the handshake's message. The request has the intended node, and the response the actual one.
@@ -62,7 +60,7 @@ func (id nodeID) check(got nodeID) error {
 func sameCluster(a, b string) bool { return a == b || a == "" || b == "" }
 
 // loadClusterID derives the cluster ID from the settings key. That key is random, is created once by the first leader,
-// and is in snapshots but not in backups. Earlier releases have it too, so their directories need no migration.
+// and is in snapshots but not in backups.
 func (s *state) loadClusterID() error {
 	key, err := s.file(settingsKey)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -88,33 +86,18 @@ func (n *Node) Lineage() string {
 
 func (n *Node) id() nodeID { return nodeID{Cluster: n.ClusterID(), Node: n.opts.Address} }
 
-// identifier asks, without a handshake, which node is at an address and whether it supports the handshake.
-type identifier func(ctx context.Context, address string) (node string, named bool, err error)
-
-// withHandshake adds the handshake to a dialer. It omits it only for a node that has just identified itself as the
-// intended one, running an earlier release.
-func withHandshake(dial dialer, cluster func() string, identify identifier) dialer {
+// withHandshake adds the handshake to a dialer.
+func withHandshake(dial dialer, cluster func() string) dialer {
 	return func(ctx context.Context, to string, k kind) (net.Conn, error) {
 		conn, err := dial(ctx, to, k|kindNamed)
 		if err != nil {
 			return nil, err
 		}
-		want := nodeID{Cluster: cluster(), Node: to}
-		if err = sendHandshake(ctx, conn, want); err == nil {
-			return conn, nil
-		}
-		_ = conn.Close()
-		if ctx.Err() != nil || isMismatch(err) || errors.As(err, new(CertificateError)) {
+		if err := sendHandshake(ctx, conn, nodeID{Cluster: cluster(), Node: to}); err != nil {
+			_ = conn.Close()
 			return nil, err
 		}
-		node, named, identifyErr := identify(ctx, to)
-		if identifyErr != nil || named {
-			return nil, cmp.Or(identifyErr, err)
-		}
-		if err := want.check(nodeID{Node: node}); err != nil {
-			return nil, err
-		}
-		return dial(ctx, to, k)
+		return conn, nil
 	}
 }
 
@@ -140,10 +123,7 @@ func (n *Node) newDialer(p *port) dialer {
 	if dial == nil {
 		dial = p.dial
 	}
-	return withHandshake(dial, n.ClusterID, func(ctx context.Context, address string) (string, bool, error) {
-		r, err := probe(ctx, dial, &n.opts, address)
-		return r.Machine, r.Named, err
-	})
+	return withHandshake(dial, n.ClusterID)
 }
 
 func (e *Edge) clusterID() string {
@@ -152,27 +132,18 @@ func (e *Edge) clusterID() string {
 	return e.cluster
 }
 
-// identify is the identifier of an edge node, which may not request reports.
-func (e *Edge) identify(ctx context.Context, address string) (node string, named bool, err error) {
-	conn, err := e.port.dial(ctx, address, kindJoin)
-	if err != nil {
-		return "", false, err
-	}
-	defer conn.Close()
-	v, err := readView(conn, bufio.NewReaderSize(conn, maxReportSize))
-	return v.Machine, v.Named, err
-}
+var errUnnamed = errors.New("the node sends no handshake, so it runs release 0.4 or earlier; " + OldReleaseRemedy)
 
-var errUnnamed = errors.New("a node of an earlier release has connected, but all nodes of this cluster are upgraded; check its cluster.machines and DNS")
-
-// accept answers the handshake of an incoming connection, and returns an error if the connection is refused.
+// accept answers the handshake of an incoming connection, and returns an error if the connection is refused. Two kinds
+// need none: an edge node does not know whom it asks for the list of data nodes, and after a failed handshake, release 0.8
+// requests a report to find out why.
 func (n *Node) accept(c *portConn, k kind) error {
 	refusal := n.admit(c, k&^kindNamed)
 	if k&kindNamed == 0 {
 		if refusal != nil && k == kindJoin {
 			_ = json.NewEncoder(c).Encode(view{Refused: refusal.Error()}) // the edge node may have gone
 		}
-		if refusal == nil && k == kindRaft && n.allNamed() {
+		if refusal == nil && k != kindJoin && k != kindReport {
 			return errUnnamed
 		}
 		return refusal
@@ -193,14 +164,6 @@ func (n *Node) accept(c *portConn, k kind) error {
 		c.check = func() error { return want.check(n.id()) }
 	}
 	return want.check(own)
-}
-
-// allNamed reports whether all other nodes are known to use the handshake.
-func (n *Node) allNamed() bool {
-	return n.log.running.Load() && !n.grant.isBlank() && !slices.ContainsFunc(n.allPeers(), func(o *peer) bool {
-		r, _ := o.lastReport()
-		return !r.Named
-	})
 }
 
 // writeMessage writes v as JSON with a two-byte length prefix.

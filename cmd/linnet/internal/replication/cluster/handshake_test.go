@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,25 +44,6 @@ func TestHandshakeNamesClusterAndNode(t *testing.T) {
 				}
 			}
 			conn.Close()
-		}
-	}
-}
-
-// A closed connection alone is no reason to omit the handshake.
-func TestHandshakeWithAnEarlierRelease(t *testing.T) {
-	t.Parallel()
-	for name, tt := range map[string]struct {
-		node      string
-		named, ok bool
-	}{"earlier release": {"a:1", false, true}, "another node": {"b:1", false, false}, "restarting node": {"a:1", true, false}} {
-		var kinds []kind
-		dial := withHandshake(func(_ context.Context, _ string, k kind) (net.Conn, error) {
-			kinds = append(kinds, k)
-			near, far := net.Pipe()
-			return near, far.Close()
-		}, func() string { return "id" }, func(context.Context, string) (string, bool, error) { return tt.node, tt.named, nil })
-		if _, err := dial(t.Context(), "a:1", kindRaft); (err == nil) != tt.ok || slices.Contains(kinds, kindRaft) != tt.ok {
-			t.Errorf("%s: %v after the kinds %v", name, err, kinds)
 		}
 	}
 }

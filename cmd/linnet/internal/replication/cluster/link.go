@@ -96,18 +96,6 @@ func (n *Node) AcceptLink(conn net.Conn) (LinkHello, error) {
 	return hello, conn.SetDeadline(time.Time{})
 }
 
-// SupportsLinks reports whether the leader accepts links, which earlier releases do not. While there is no leader,
-// it reports whether all reachable nodes do.
-func (n *Node) SupportsLinks() bool {
-	leader, _ := n.Leader()
-	for _, o := range n.allPeers() {
-		if r, reachable := o.lastReport(); r.Machine != "" && r.Link == 0 && (o.address == leader || leader == "" && reachable) {
-			return false
-		}
-	}
-	return true
-}
-
 // HasPolled reports whether every other node has answered a poll or has failed to, since this node started.
 func (n *Node) HasPolled() bool {
 	for _, o := range n.allPeers() {

@@ -20,13 +20,10 @@ import (
 // each would dominate the cost when thousands reconnect at once. Each client has its own flow control window,
 // so a stalled one does not block the others.
 
-// muxVersion is the reply of a node that supports multiplexing. An older release closes the connection
-// instead, and then gets one connection per client.
+// muxVersion is the reply to a multiplexed connection.
 const muxVersion = 1
 
 const (
-	// noMuxPeriod is how long to wait before trying to multiplex to such a node again.
-	noMuxPeriod = 30 * time.Second
 	// muxTimeout is how long the other end may be unresponsive. Its clients then reconnect through other
 	// nodes.
 	muxTimeout = 5 * time.Second
@@ -58,10 +55,8 @@ type multiplexer struct {
 }
 
 type muxConn struct {
-	lock chan struct{} // capacity one: a lock for the fields below
-
-	session    *yamux.Session // nil: none yet
-	noMuxUntil time.Time      // until then, use one connection per client
+	lock    chan struct{}  // capacity one: a lock for session
+	session *yamux.Session // nil: none yet
 }
 
 // open returns a connection to a node for one client.
@@ -79,9 +74,6 @@ func (s *multiplexer) open(ctx context.Context, node string) (net.Conn, error) {
 	session, err := c.connected(ctx, node, s)
 	if err != nil {
 		return nil, err
-	}
-	if session == nil {
-		return s.dial(ctx, node, kindClient)
 	}
 	if err := ping(ctx, session); err != nil {
 		return nil, err
@@ -109,7 +101,7 @@ func ping(ctx context.Context, session *yamux.Session) error {
 	}
 }
 
-// connected returns the session with a node, nil if that has an earlier release.
+// connected returns the session with a node.
 func (c *muxConn) connected(ctx context.Context, node string, s *multiplexer) (*yamux.Session, error) {
 	select {
 	case c.lock <- struct{}{}:
@@ -119,9 +111,6 @@ func (c *muxConn) connected(ctx context.Context, node string, s *multiplexer) (*
 	}
 	if c.session != nil && !c.session.IsClosed() {
 		return c.session, nil
-	}
-	if time.Now().Before(c.noMuxUntil) {
-		return nil, nil //nolint:nilnil // as documented
 	}
 	conn, err := s.dial(ctx, node, kindMux)
 	if err != nil {
@@ -133,13 +122,12 @@ func (c *muxConn) connected(ctx context.Context, node string, s *multiplexer) (*
 	if !stop() {
 		return nil, ctx.Err()
 	}
-	if err != nil || version[0] != muxVersion {
-		_ = conn.Close()                                                                 // it is of no use
-		if reason := asCertificateError(err); errors.As(reason, new(CertificateError)) { // TLS 1.3 rejects a client certificate after the handshake
-			return nil, fmt.Errorf("dial %s: %w", node, reason)
-		}
-		c.noMuxUntil = time.Now().Add(noMuxPeriod)
-		return nil, nil //nolint:nilnil // as documented
+	if err == nil && version[0] != muxVersion {
+		err = fmt.Errorf("unknown multiplexing version %d; upgrade this node", version[0])
+	}
+	if err != nil {
+		_ = conn.Close()
+		return nil, fmt.Errorf("dial %s: %w", node, asCertificateError(err)) // TLS 1.3 rejects a client certificate after the handshake
 	}
 	c.session, err = yamux.Client(conn, muxConfig())
 	if err == nil && s.callbacks != nil {

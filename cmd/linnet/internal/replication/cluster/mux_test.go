@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net"
@@ -114,25 +113,5 @@ func TestSharedDeadlines(t *testing.T) {
 		if err := <-read; !errors.Is(err, tt.want) {
 			t.Errorf("%s: reads %v, want %v", name, err, tt.want)
 		}
-	}
-}
-
-// A machine of a release that knows no shared connections gets one for each client.
-func TestClientsOfAnEarlierRelease(t *testing.T) {
-	t.Parallel()
-	p, s := sharedPort(t)
-	dial := s.dial
-	s.dial = func(ctx context.Context, to string, k kind) (net.Conn, error) {
-		if k == kindMux {
-			k = '?' // as it is there
-		}
-		return dial(ctx, to, k)
-	}
-	for range 3 {
-		there, here := s.client(t, p)
-		mustPass(t, there, here, "hello")
-	}
-	if n := p.connections(); n != 3 {
-		t.Errorf("there are %d connections, want 3", n)
 	}
 }

@@ -100,6 +100,9 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkPeerReleases(ctx, o); err != nil {
+		return nil, err
+	}
 	n := &Node{
 		opts: o, opened: time.Now(), leads: make(chan bool, 8), failures: make(chan error, 1), stop: make(chan struct{}), wake: make(chan struct{}, 1), ended: make(chan struct{}),
 		peers: map[string]*peer{}, changed: make(chan struct{}),

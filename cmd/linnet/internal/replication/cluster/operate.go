@@ -87,7 +87,7 @@ func (n *Node) Status() Status {
 		o.mu.Lock()
 		add(o.report, Machine{
 			Address: o.address, Err: o.err, Heard: o.lastHeard, Lags: o.lags(n.opts.Timeout), Ahead: o.skew, Differs: o.differs, Apart: !o.splitSince.IsZero(), Settles: !o.splitReported,
-			Trailing: o.trailing, Compared: o.comparedAt, Uncompared: o.report.Named && o.compared == 0, Diverged: o.differing.Index > 0 && !diverged,
+			Trailing: o.trailing, Compared: o.comparedAt, Uncompared: o.report.Machine != "" && o.compared == 0, Diverged: o.differing.Index > 0 && !diverged,
 		})
 		o.mu.Unlock()
 	}

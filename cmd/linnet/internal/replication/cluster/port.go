@@ -25,7 +25,7 @@ type kind byte
 const (
 	kindRaft     kind = 'r' // Raft's own messages
 	kindReport   kind = 's' // reports, see report
-	kindClient   kind = 'c' // a client that another node has accepted
+	kindClient   kind = 'c' // one relayed client; release 0.8 dials it for a while after a kindMux has failed
 	kindMux      kind = 'm' // multiplexed clients, see multiplexer
 	kindLink     kind = 'l' // a link, see link.go
 	kindJoin     kind = 'j' // an edge node's reports, see edges.go

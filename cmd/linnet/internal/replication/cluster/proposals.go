@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"net"
 	"slices"
 )
@@ -48,14 +47,6 @@ func (n *Node) ReachesMajority() bool {
 	return count > len(voters)/2
 }
 
-// AllCommitConfiguration reports whether all nodes are known to use the committed configuration. Releases up to 0.4 do not.
-func (n *Node) AllCommitConfiguration() bool {
-	return !slices.ContainsFunc(n.allPeers(), func(o *peer) bool {
-		r, _ := o.lastReport()
-		return !r.Proposals
-	})
-}
-
 // Proposals returns the listener for the connections from DialProposal. Edge nodes cannot open them.
 func (n *Node) Proposals() net.Listener { return n.port.queues[kindProposal] }
 
@@ -64,11 +55,6 @@ func (n *Node) DialProposal(ctx context.Context) (net.Conn, error) {
 	leader, _ := n.Leader()
 	if leader == "" {
 		return nil, n.withoutLeader()
-	}
-	for _, o := range n.allPeers() {
-		if r, reachable := o.lastReport(); o.address == leader && reachable && !r.Proposals {
-			return nil, errors.New("the leader runs an earlier release; finish the upgrade first")
-		}
 	}
 	return n.dial(ctx, leader, kindProposal)
 }

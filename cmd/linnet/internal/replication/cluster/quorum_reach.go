@@ -24,7 +24,7 @@ func (e *Edge) ReachesQuorum() bool {
 // its broker stops or loads the store, too.
 func (n *Node) SeesLease() bool { return n.service.isCurrent(time.Now(), n.opts.Timeout) }
 
-// SeesLease reports whether this node is in contact with a data node that holds the lease. Releases up to 0.7 do not report that.
+// SeesLease reports whether this node is in contact with a data node that holds the lease.
 func (e *Edge) SeesLease() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -21,7 +21,7 @@ type report struct {
 	Release string    `json:"release,omitempty"`
 	Time    time.Time `json:"time"`
 
-	Link int  `json:"link,omitempty"` // the edge.Version of its links; 0 if it has none
+	Link int  `json:"link,omitempty"` // the edge.Version of its links; release 0.8 opens none to a leader without it
 	Load Load `json:"load,omitzero"`
 
 	// Generation counts how often the cluster was forced to continue without lost nodes.
@@ -53,8 +53,7 @@ type report struct {
 	Complete uint64 `json:"complete,omitempty"` // the leader's commit index; a node that has it is caught up
 	Promised bool   `json:"promised,omitempty"` // in the response: the lease is granted
 
-	// Releases up to 0.4 send none of the following.
-	Named     bool     `json:"named,omitempty"`     // it uses the handshake
+	Named     bool     `json:"named,omitempty"`     // always set, except in a probe
 	Cluster   string   `json:"cluster,omitempty"`   // its cluster ID
 	LastTerm  uint64   `json:"last_term,omitempty"` // in the response to a probe: the term of the entry Last
 	Applied   uint64   `json:"applied,omitempty"`   // its last entry that it knows to be committed
@@ -62,7 +61,7 @@ type report struct {
 	Checksum  checksum `json:"checksum,omitzero"`   // its latest one
 	Differing int      `json:"differing,omitempty"` // the number of nodes whose replicas differ from its own
 
-	Proposals   bool                   `json:"proposals,omitempty"` // it uses the committed configuration
+	Proposals   bool                   `json:"proposals,omitempty"` // always set; release 0.8 proposes nothing to a leader without it
 	StartedWith map[string]StartedWith `json:"started_with,omitempty"`
 
 	Credentials        string   `json:"credentials,omitempty"`         // the digest of its certificate and CAs
@@ -238,6 +237,9 @@ func (n *Node) recordReport(o *peer, answer report, asked time.Time) {
 	if answer.Hangs && !o.report.Hangs {
 		n.opts.Logger.Warn("disk stalled on a cluster node; repair or replace it", "machine", o.address)
 	}
+	if err := checkRelease(o.address, answer.Release); err != nil && answer.Release != o.report.Release {
+		n.opts.Logger.Error("unsupported release on a cluster node; stop that node", "machine", o.address, "err", err)
+	}
 	o.trackApplied(&answer)
 	o.report, o.lastHeard = answer, now
 	n.trackSplit(o, now)
@@ -267,7 +269,7 @@ func (o *peer) trackCommitted(answer *report, committed uint64) {
 	if o.err != nil || o.committed == 0 {
 		o.committed = committed
 	}
-	o.trailing = answer.Last < o.committed || answer.Named && answer.Applied < o.committed
+	o.trailing = answer.Last < o.committed || answer.Applied < o.committed
 	o.committed = committed
 }
 
@@ -308,7 +310,7 @@ func (n *Node) serveReports() {
 
 // answer returns this node's report, and grants the lease if the leader requests it.
 func (n *Node) answer(request report) report {
-	if !n.sameGeneration(request) || !sameCluster(request.Cluster, n.ClusterID()) || !request.Named && n.allNamed() { // not our leader
+	if !n.sameGeneration(request) || !sameCluster(request.Cluster, n.ClusterID()) || !request.Named { // not our leader
 		request.Term, request.Complete = 0, 0
 	}
 	if request.Complete > 0 {
@@ -329,9 +331,6 @@ func (n *Node) answer(request report) report {
 	n.recordClaim(leaderClaim{request.Machine, request.Term, time.Now()})
 	r := n.ownReport()
 	r.Outside, r.Had = n.isOutside(request.Machine), n.appliedBy(&request)
-	if !request.Named {
-		r.Config = withDifferences(r.Config, n.allPeers()...)
-	}
 	if request.Blank && !request.Named { // a probe
 		if last, err := n.log.lastPosition(); err == nil {
 			r.Last, r.LastTerm = last.index, last.term

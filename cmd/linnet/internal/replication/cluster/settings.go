@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -106,23 +105,6 @@ func (n *Node) compareSettings(o *peer, own, answer report) {
 	}
 	n.opts.Logger.Warn("node settings differ; behavior will change if the other node becomes the leader",
 		"machine", o.address, "sections", o.differs)
-}
-
-// DifferenceFormat describes the sections in which a node differs from another. It must stay as in release 0.4, because
-// commands recognize it in the status of that release.
-const DifferenceFormat = "settings differ from %s; make these sections identical: %s"
-
-// withDifferences adds to a problem how this node differs from others. Release 0.4 cannot compare upgraded nodes itself.
-// There is no grace period, because the next node may be upgraded at once.
-func withDifferences(problem string, peers ...*peer) string {
-	for _, o := range peers {
-		o.mu.Lock()
-		if len(o.seen) > 0 {
-			problem += "; " + fmt.Sprintf(DifferenceFormat, o.address, strings.Join(o.seen, ", "))
-		}
-		o.mu.Unlock()
-	}
-	return strings.TrimPrefix(problem, "; ")
 }
 
 // SetListeners records, by listener ID, a readable summary of the settings that an edge node must share.

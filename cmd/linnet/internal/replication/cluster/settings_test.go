@@ -88,15 +88,3 @@ func TestSettingsDiffer(t *testing.T) {
 		}
 	})
 }
-
-func TestDifferencesReachEarlierReleaseAtOnce(t *testing.T) {
-	t.Parallel()
-	o := &peer{address: "b:1"}
-	n := &Node{opts: Options{Timeout: time.Hour}}
-	for theirs, want := range map[string]string{"a": "", "b": "settings differ from b:1; make these sections identical: access"} {
-		n.compareSettings(o, report{Settings: map[string]string{"access": "a"}}, report{Settings: map[string]string{"access": theirs}})
-		if got := withDifferences("", o); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}

@@ -63,9 +63,6 @@ type Configuration struct {
 	refusal  string    // why the last automatic proposal has failed
 	leaderAt time.Time // when checkCompleteLocked last saw a leader or no quorum, or the start
 	retryAt  time.Time
-
-	sawLegacyNodes bool   // this process has run beside a node of release 0.4
-	caughtUp       uint64 // the last version that catchUpFileLocked has handled
 }
 
 func newConfiguration(node *cluster.Node, cfg *config.Config, o ConfigOptions, log func() *slog.Logger) *Configuration {

@@ -5,16 +5,18 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // Begin is called when this node becomes the leader, and returns the configuration to serve with. The node's own files
-// supply only what the cluster has never committed, and what a leader of release 0.4 could not commit.
+// supply only what the cluster has never committed.
 func (c *Configuration) Begin(term *cluster.Term, cfg *config.Config) (*config.Config, error) {
 	c.awaitReports(term)
 	c.mu.Lock()
@@ -43,17 +45,23 @@ func (c *Configuration) Begin(term *cluster.Term, cfg *config.Config) (*config.C
 	return next, err
 }
 
+// awaitReports waits until a new leader knows the releases and files of a majority. Its lease needs the same reports.
+func (c *Configuration) awaitReports(term *cluster.Term) {
+	for began := time.Now(); !c.node.ReachesMajority() && time.Since(began) < proposalTimeout; {
+		if !retry.Wait(term.Done(), 10*time.Millisecond) {
+			return
+		}
+	}
+}
+
 // completedLocked returns the entry with what it lacks: everything in a new cluster, and otherwise the files of new
-// settings and the changes that a leader of release 0.4 has made.
+// settings and what must be migrated from releases 0.4 and 0.5.
 func (c *Configuration) completedLocked(cfg *config.Config) (*entry, error) {
 	p := Proposal{Listeners: cfg.OwnListeners()}
 	c.addMissingLocked(&p, cfg)
 	if c.entry.Version > 0 {
-		e, _, _ := c.entry.with(c.withLegacyEditsLocked(cfg, p))
-		if !c.hasLegacyNodes() {
-			e = e.withStamps(c.entry.Version + 1)
-		}
-		return c.withLegacyListsLocked(cfg, e)
+		e, _, _ := c.entry.with(p)
+		return c.withLegacyListsLocked(cfg, e.withStamps(c.entry.Version+1))
 	}
 	e, err := c.firstEntryLocked(cfg, p)
 	if err != nil {
@@ -86,7 +94,7 @@ func (c *Configuration) beginWithLocked(cfg *config.Config, e *entry) error {
 			return err
 		}
 	}
-	if e == c.entry && !e.imported && !e.hasOutdatedLegacyUsers() { // release 0.5 has left them outdated
+	if e == c.entry && !e.imported {
 		return nil
 	}
 	if e == c.entry {
@@ -104,7 +112,7 @@ func (c *Configuration) beginWithLocked(cfg *config.Config, e *entry) error {
 
 // commitLocked returns once a quorum has an entry. After an error Raft may still commit it, but then the term has ended.
 func (c *Configuration) commitLocked(e *entry, cause string) error {
-	raw, err := c.encodeForAllReleasesLocked(e)
+	raw, err := e.encode()
 	if err == nil && len(raw) > maxEntryBytes {
 		return fmt.Errorf("the cluster's configuration would exceed %d MiB after compression; move users and ACLs to the user database", maxEntryBytes>>20)
 	}

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,7 +10,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // A node of release 0.4 writes each version of a replicated list to its configuration file once, and records that in
@@ -25,10 +23,6 @@ func (c *Configuration) legacyLists() (map[config.List]string, error) {
 		err = json.Unmarshal(raw, &sections)
 	}
 	return sections, err
-}
-
-func readLegacyList(list config.List, section string) (*config.ListText, error) {
-	return config.ReadList(list, "the cluster's "+string(list), []byte(section))
 }
 
 // writtenLists returns the digests of the versions that were written to this node's file.
@@ -56,7 +50,7 @@ func (c *Configuration) importLists(own *config.Config, imported map[string]stri
 		if own != nil && sum == written[list] {
 			section = list.Section(own)
 		}
-		text, err := readLegacyList(list, section)
+		text, err := config.ReadList(list, "the cluster's "+string(list), []byte(section))
 		if err != nil {
 			return nil, err
 		}
@@ -114,96 +108,6 @@ func (c *Configuration) withLegacyListsLocked(cfg *config.Config, e *entry) (*en
 	next.Changes = cfg.Stored().Encode()
 	next.outdateSettings()
 	return next, nil
-}
-
-// exportListsLocked replicates the lists that an entry changes. Once all nodes are upgraded it removes them instead, so
-// that an outdated list cannot overwrite a file after a rollback.
-func (c *Configuration) exportListsLocked(e *entry) error {
-	sections, err := c.legacyLists()
-	if err != nil || e.Upgraded && len(sections) == 0 {
-		return err
-	}
-	before, errBefore := c.compose(c.current, c.entry)
-	after, errAfter := c.compose(c.current, e)
-	if err := errors.Join(errBefore, errAfter); err != nil {
-		return err
-	}
-	changed := false
-	for _, list := range config.Lists {
-		switch section := list.Section(after); {
-		case section == list.Section(before), list == config.ConsumerList: // release 0.4 does not have that list
-		case !e.Upgraded:
-			sections[list], e.Legacy[string(list)], changed = section, revisions.Digest([]byte(section)), true
-		case sections[list] != "":
-			delete(sections, list)
-			e.Legacy[string(list)], changed = revisions.Digest(nil), true
-		}
-	}
-	raw, err := json.Marshal(sections)
-	if err != nil || !changed {
-		return err
-	}
-	return c.term.PutFile(legacyListsFile, raw)
-}
-
-// catchUpFileLocked writes the committed lists that this node's file has missed, because they were saved while it was
-// upgraded and other nodes were not. Otherwise the next edit of the file would undo them.
-func (c *Configuration) catchUpFileLocked() {
-	c.sawLegacyNodes = c.sawLegacyNodes || !c.entry.Upgraded && c.hasLegacyNodes()
-	s, settings := c.sources[""], c.entry.Parts[revisions.Settings]
-	if !c.sawLegacyNodes || s.arrived != atStart || s.Digest == settings.Digest || c.caughtUp == c.entry.Version {
-		return
-	}
-	if c.caughtUp = c.entry.Version; !c.current.IsWritable() || c.rereadLocked(settingsFile, nil).arrived != atStart {
-		return
-	}
-	if err := c.writeMissedLists(settings.Content); err != nil { // reportLocked raises the alarm
-		c.log().Warn("cannot update the configuration file from the cluster", "file", c.current.FileName, "err", err)
-	}
-	c.rereadLocked(settingsFile, nil)
-}
-
-func (c *Configuration) writeMissedLists(settings []byte) error {
-	committed, parseErr := config.Parse("the cluster's configuration", settings)
-	sections, err := c.legacyLists()
-	if err := errors.Join(parseErr, err); err != nil {
-		return err
-	}
-	written := c.writtenLists()
-	for list, section := range sections {
-		text, err := readLegacyList(list, section)
-		if err != nil {
-			return err
-		}
-		if written[list] == revisions.Digest([]byte(section)) || !text.Matches(committed) {
-			continue
-		}
-		if err := replaceList(c.current, list, text); err != nil {
-			return err
-		}
-		c.log().Info("configuration file updated from the cluster", "file", c.current.FileName, "changed", list)
-		written[list] = revisions.Digest([]byte(section))
-		raw, _ := json.Marshal(written) // cannot fail for this type
-		if err := wholefile.Replace(filepath.Join(c.dataDir, datadir.ListsFile), raw, wholefile.Own); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// replaceList gives a list in the configuration file the entries of wanted.
-func replaceList(cfg *config.Config, list config.List, wanted *config.ListText) error {
-	text, _, err := list.Read(cfg)
-	for err == nil && len(text.Entries()) > 0 {
-		text, err = text.Remove(len(text.Entries()) - 1)
-	}
-	for i := 0; err == nil && i < len(wanted.Entries()); i++ {
-		text, err = text.Add(wanted.Entries()[i].Text)
-	}
-	if err != nil {
-		return err
-	}
-	return cfg.ReplaceFile(text.Bytes())
 }
 
 // hasOnlyStoredChangesLocked reports whether committing the settings of a file would change nothing. That is the case

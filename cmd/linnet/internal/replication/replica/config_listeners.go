@@ -30,7 +30,7 @@ func (e *entry) checkListenerIDs(cfg *config.Config) error {
 // arrive before the first client is accepted, whereas a new node may not have the entry yet.
 func movedListeners(cfg *config.Config, settings string) map[string]error {
 	var leader map[string]*config.ListenerAccess
-	_ = json.Unmarshal([]byte(settings), &leader) // release 0.4 sends none
+	_ = json.Unmarshal([]byte(settings), &leader) // empty until the leader has sent them
 	moved := cfg.MovedListeners(leader)
 	maps.DeleteFunc(moved, func(id string, _ error) bool { return cfg.Listener(id) == nil })
 	return moved

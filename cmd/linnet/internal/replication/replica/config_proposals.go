@@ -310,7 +310,7 @@ func (c *Configuration) Propose(ctx context.Context, p Proposal) (waiting []stri
 // RefreshLeader makes the leader read the files that are not committed, after a follower's reload has had nothing to propose. Such a
 // reload must work without a leader, so a failure is only logged.
 func (c *Configuration) RefreshLeader(ctx context.Context) (waiting []string) {
-	if leader, _ := c.node.Leader(); leader == "" || c.hasLegacyNodes() {
+	if leader, _ := c.node.Leader(); leader == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)

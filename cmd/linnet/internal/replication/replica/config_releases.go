@@ -11,17 +11,9 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 )
 
-// lastLenientRelease accepts its own features while a node's release is unknown, so later releases have to accept them too.
-const lastLenientRelease = "0.7.0"
-
 // CheckReleases refuses a change that a data node could not read. That node would lead without the whole entry, or not at all.
 func (c *Configuration) CheckReleases(current, next *config.Config) error {
-	return c.CheckFeatures(current.FeaturesAddedBy(next)...)
-}
-
-// CheckFeatures is the gate for mixed releases, for settings and for stored data. Its error names a node that lacks a feature.
-func (c *Configuration) CheckFeatures(added ...config.Feature) error {
-	return checkReleases(added, c.node.Status().Machines, c.committedFeatures)
+	return checkReleases(current.FeaturesAddedBy(next), c.node.Status().Machines, c.committedFeatures)
 }
 
 // checkEntryLocked is CheckReleases for a change from one configuration and entry to another.
@@ -57,7 +49,8 @@ func (e *entry) withUncheckedChanges(base *config.Config) *config.Config {
 	return next
 }
 
-// checkReleases takes a voter that has not reported since this node started to support only what the committed features prove.
+// checkReleases takes a voter that has not reported since this node started to support the previous release, and
+// beyond that only what the committed features prove.
 func checkReleases(added []config.Feature, nodes []cluster.Machine, committed func() []config.Feature) error {
 	for _, f := range added {
 		needed := cmp.Or(f.Release, cli.Release())
@@ -66,7 +59,7 @@ func checkReleases(added []config.Feature, nodes []cluster.Machine, committed fu
 			switch m := &nodes[i]; {
 			case cli.IsBefore(m.Release, needed):
 				return fmt.Errorf("node %s runs release %s, which does not support %q; upgrade all data nodes first", m.Address, m.Release, f.Name)
-			case m.Vote && m.Release == "" && m.Heard.IsZero() && cli.IsBefore(lastLenientRelease, needed) && !slices.ContainsFunc(committed(), proves):
+			case m.Vote && m.Release == "" && m.Heard.IsZero() && cli.IsBefore(cluster.PreviousRelease, needed) && !slices.ContainsFunc(committed(), proves):
 				return fmt.Errorf(`node %s is unreachable, and its release may not support %q; start it with this release, or run "linnet cluster remove %[1]s" if it is lost`,
 					m.Address, f.Name)
 			}

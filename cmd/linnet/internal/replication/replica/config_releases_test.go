@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,11 +18,11 @@ func TestChangeNeedsTheReleaseOfItsSettings(t *testing.T) {
 		first, release string
 		refused        bool
 	}{
-		{"0.7.0", "0.6.0-dev-c2bff40e", true},
-		{"0.7.0", "0.7.0-dev", false},
-		{"0.7.0", "0.10.1", false},
-		{"0.7.0", "", false}, // as in that release
-		{"", "0.7.0", true},
+		{"0.9.0", "0.8.0-dev-79f3de53", true},
+		{"0.8.0", "0.8.0-dev", false},
+		{"0.8.0", "0.10.1", false},
+		{"0.8.0", "", false}, // every node has the previous release
+		{"", "0.8.0", true},
 		{"", cli.Release(), false},
 	} {
 		err := checkReleases([]config.Feature{{Name: "a.b", Release: tt.first}}, []cluster.Machine{{Address: "n:1", Release: tt.release, Vote: true}}, nil)
@@ -32,20 +34,34 @@ func TestChangeNeedsTheReleaseOfItsSettings(t *testing.T) {
 
 func TestUnknownReleaseNeedsProof(t *testing.T) {
 	t.Parallel()
+	check := func(isVoter bool, committed ...config.Feature) error {
+		return checkReleases([]config.Feature{{Name: "a.b"}}, []cluster.Machine{{Address: "n:1", Vote: isVoter}}, func() []config.Feature { return committed })
+	}
+	if err := check(true, config.Feature{Name: "old", Release: cluster.PreviousRelease}); !strings.Contains(fmt.Sprint(err), "linnet cluster remove n:1") {
+		t.Errorf("with only a released setting: %v", err)
+	}
+	if err := errors.Join(check(false), check(true, config.Feature{Name: "new"})); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestOnlyCommittedFeaturesAreProof(t *testing.T) {
+	t.Parallel()
 	node, term := alone(t)
-	s := newSite(t, node, "yaml", "consumers: [{name: g, filter: g, order: topic}]\nsessions: {resend_expired: false}")
+	s := newSite(t, node, "yaml", "consumers: [{name: g, filter: g}]")
 	s.Use(s.lead(term))
-	check := func(isVoter bool) error {
-		return checkReleases([]config.Feature{{Name: "a.b"}}, []cluster.Machine{{Address: "n:1", Vote: isVoter}}, s.committedFeatures)
+	isProven := func() bool {
+		return slices.ContainsFunc(s.committedFeatures(), func(f config.Feature) bool { return f.Name == "consumers.order" })
 	}
-	if err := check(true); !strings.Contains(fmt.Sprint(err), "linnet cluster remove n:1") {
-		t.Errorf("with a new setting only in this node's file: %v", err)
+	s.write("yaml", "consumers: [{name: g, filter: g, order: topic}]")
+	if isProven() {
+		t.Error("a setting that is only in this node's file counts")
 	}
-	s.must(check(false))
-	s.write("yaml", "consumers: [{name: g, filter: g, order: topic, refused: {blocking: dead_letter}}]")
 	_, err := s.reload()
 	s.must(err)
-	s.must(check(true))
+	if !isProven() {
+		t.Error("a committed setting does not count")
+	}
 }
 
 func TestFilesPassTheGate(t *testing.T) {
@@ -58,8 +74,8 @@ func TestFilesPassTheGate(t *testing.T) {
 	if _, err := s.reload(); !strings.Contains(fmt.Sprint(err), "sessions.resend_expired") {
 		t.Errorf("a reload: %v", err)
 	}
-	for fields, isCommitted := range map[string]bool{"refused: {blocking: dead_letter}": false, "refused: {tries: 7}": true} {
-		s.write("yaml", strings.Replace(group, "}", ", "+fields+"}", 1))
+	for fields, isCommitted := range map[string]bool{"filter: g, refused: {blocking: dead_letter}": false, "filter: h": true} {
+		s.write("yaml", strings.Replace(group, "filter: g", fields, 1))
 		s.start(node)
 		version := s.entry.Version
 		_, err := s.Begin(term, s.load())

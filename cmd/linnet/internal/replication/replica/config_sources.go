@@ -208,7 +208,6 @@ func (c *Configuration) scanLocked() {
 		}
 		c.updateOwnFileLocked(f)
 	}
-	c.catchUpFileLocked()
 }
 
 // updateOwnFileLocked compares a file with the current entry. It writes the API's changes to this node's password file, for "linnet passwd" and for backups that have only
@@ -225,9 +224,6 @@ func (c *Configuration) updateOwnFileLocked(f config.SharedFile) {
 		c.saveSourcesLocked()
 	}
 	if !p.Managed || !isBehind(s) || s.err == nil && wholefile.Replaceable(f.Path) != nil || !isBehind(c.rereadLocked(f, nil)) {
-		return
-	}
-	if c.mayBeLegacyEditLocked(f) && (!c.node.ReachesMajority() || c.hasLegacyNodes()) { // an edit may have restored the deployed content
 		return
 	}
 	next := s.Overwritten(f.Keys[0], p, c.entry.Version)

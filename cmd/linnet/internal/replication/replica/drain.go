@@ -37,9 +37,8 @@ func (s *Serving) Clients() int { return s.edge.links.clients() }
 func (a *Accepting) StopAccepting() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.links.draining.Store(true); a.binding != nil {
-		a.binding.keepOnlyHealthChecks()
-	}
+	a.links.draining.Store(true)
+	a.binding.keepOnlyHealthChecks()
 }
 
 // Drain implements Drainer.

@@ -69,7 +69,7 @@ func JoinAsEdge(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Edg
 	if e.node, err = cluster.OpenEdge(o); err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
-	e.start(ctx, e.node, func() bool { return true }, cfg.Limits.MemoryBudget)
+	e.start(ctx, e.node, cfg.Limits.MemoryBudget)
 	e.serveCallbacks(e.node.Callbacks(), e.nodeMetrics("", o.TLS))
 	close(e.started)
 	e.wg.Go(func() { e.load.run(e.relay.ctx, e.links.clients) })
@@ -136,7 +136,7 @@ type Serving struct {
 // Accept binds the listeners. The caller must close the result.
 func (e *Edge) Accept(o *Listeners) (*Serving, error) {
 	api := newFollowerAPI(&e.gateway, nil, o)
-	b, err := e.bind(o, api, true)
+	b, err := e.bind(o, api)
 	if err != nil {
 		api.close()
 		return nil, err

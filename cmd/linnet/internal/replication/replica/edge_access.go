@@ -55,7 +55,7 @@ type listenerCheck struct {
 	mu       sync.Mutex
 	config   *config.Config
 	relayed  map[string]bool  // has all bound listeners of an edge node, by ID
-	leader   string           // the settings; "" from release 0.4, which sends none
+	leader   string           // the settings; "" until it has sent them
 	current  bool             // they come from a link that is still open
 	refusals map[string]error // by listener ID
 	changed  chan struct{}    // closed after any change; nil if nobody waits
@@ -219,7 +219,7 @@ func (g *gateway) answerRefusal(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// relayRefusesClients asks the node that has relayed a request. An earlier release cannot be asked.
+// relayRefusesClients asks the node that has relayed a request.
 func relayRefusesClients(ctx context.Context) bool {
 	reason, err := callBack(ctx, http.MethodGet, refusalPath)
 	return err == nil && len(reason) > 0

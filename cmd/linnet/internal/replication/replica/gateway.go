@@ -26,8 +26,6 @@ import (
 type gateway struct {
 	relay *relay
 	links *uplinks
-	// supportsLinks reports whether the leader's release accepts links. If not, MQTT clients are relayed too.
-	supportsLinks func() bool
 
 	reloads chan ReloadRequest
 	control atomic.Pointer[Control]
@@ -49,20 +47,11 @@ type leaderFinder interface {
 	SeesLease() bool
 }
 
-var errOldLeader = errors.New("the leader runs an earlier release")
-
 // start links the gateway to the leader, until g.cancel is called.
-func (g *gateway) start(ctx context.Context, node leaderFinder, supportsLinks func() bool, memoryBudget int64) {
+func (g *gateway) start(ctx context.Context, node leaderFinder, memoryBudget int64) {
 	ctx, g.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	dialLink := func(ctx context.Context) (string, net.Conn, error) {
-		if !supportsLinks() {
-			return "", nil, errOldLeader
-		}
-		return node.DialLink(ctx)
-	}
-	g.supportsLinks = supportsLinks
 	g.relay = &relay{leader: node.Leader, dialLeader: node.DialLeader, ctx: ctx, log: g.log.Load}
-	g.links = startUplinks(&relay{leader: node.Leader, dialLeader: dialLink, ctx: ctx, log: g.log.Load}, node, memoryBudget)
+	g.links = startUplinks(&relay{leader: node.Leader, dialLeader: node.DialLink, ctx: ctx, log: g.log.Load}, node, memoryBudget)
 	g.relay.check = &g.links.check
 }
 
@@ -96,7 +85,6 @@ type binding struct {
 	gateway *gateway
 	api     *followerAPI
 	config  *config.Config
-	linked  bool // see bind
 	open    []mqtt.Listener
 	failed  []string       // the IDs of the listeners that are relayed because of an error
 	quic    []string       // the IDs of the QUIC listeners
@@ -105,9 +93,9 @@ type binding struct {
 	cancel  context.CancelFunc
 }
 
-// bind starts accepting on all listeners. Unless linked is set, all connections are relayed.
-func (g *gateway) bind(o *Listeners, api *followerAPI, linked bool) (*binding, error) {
-	b, cfg := &binding{gateway: g, api: api, config: o.Config, linked: linked}, o.Config
+// bind starts accepting on all listeners.
+func (g *gateway) bind(o *Listeners, api *followerAPI) (*binding, error) {
+	b, cfg := &binding{gateway: g, api: api, config: o.Config}, o.Config
 	b.ctx, b.cancel = context.WithCancel(g.relay.ctx)
 	g.links.pollers.SetBatching(cfg.Limits.Batching)
 	var all []*config.Listener
@@ -129,7 +117,7 @@ func (g *gateway) bind(o *Listeners, api *followerAPI, linked bool) (*binding, e
 
 // add binds and serves one listener, unless it is a default one whose address is in use.
 func (b *binding) add(o *Listeners, wanted *config.Listener) error {
-	err := b.listen(o, wanted, b.api, b.linked && terminates(o.Config, wanted))
+	err := b.listen(o, wanted, b.api, terminates(o.Config, wanted))
 	if errors.Is(err, syserr.EADDRINUSE) && o.Config.IsOptional(wanted) {
 		o.Log.Warn("skipping a default listener: its address is in use", "listener", wanted.ID, "address", wanted.Address)
 		return nil
@@ -231,39 +219,19 @@ func (b *binding) close() {
 type Accepting struct {
 	api   *followerAPI
 	links *uplinks
-	done  chan struct{}
-	wg    sync.WaitGroup
 
 	mu      sync.Mutex
-	wanted  *Listeners
-	binding *binding // nil after a failure
+	binding *binding
 }
 
-// accept binds the listeners, and binds them again whenever it changes whether the leader supports links.
+// accept binds the listeners.
 func (g *gateway) accept(o *Listeners, api *followerAPI) (*Accepting, error) {
-	b, err := g.bind(o, api, g.supportsLinks())
+	b, err := g.bind(o, api)
 	if err != nil {
 		api.close()
 		return nil, err
 	}
-	a := &Accepting{api: api, links: g.links, done: make(chan struct{}), wanted: o, binding: b}
-	a.wg.Go(func() {
-		for {
-			_, changed := g.relay.leader()
-			a.mu.Lock()
-			if linked := g.supportsLinks(); !g.links.draining.Load() && (a.binding == nil || linked != a.binding.linked) {
-				a.binding = g.rebind(a.binding, a.wanted, api, linked)
-			}
-			a.mu.Unlock()
-			select {
-			case <-changed:
-			case <-time.After(time.Second / 4):
-			case <-a.done:
-				return
-			}
-		}
-	})
-	return a, nil
+	return &Accepting{api: api, links: g.links, binding: b}, nil
 }
 
 // Update adds and removes listeners to match o. The others are not affected.
@@ -271,31 +239,13 @@ func (a *Accepting) Update(o *Listeners) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.api.update(o.Config)
-	if a.wanted = o; a.binding == nil {
-		return nil
-	}
 	return a.binding.update(o)
 }
 
 // Close stops accepting. Clients that have already connected stay, unless they use QUIC.
 func (a *Accepting) Close() {
-	close(a.done)
-	a.wg.Wait()
-	if a.api.close(); a.binding != nil {
-		a.binding.close()
-	}
-}
-
-// rebind replaces a binding, which is nil after a failure. It returns nil if that fails.
-func (g *gateway) rebind(old *binding, o *Listeners, api *followerAPI, linked bool) *binding {
-	if old != nil {
-		old.close()
-	}
-	b, err := g.bind(o, api, linked)
-	if err != nil && old != nil {
-		o.Log.Error("cannot listen for clients; retrying", "err", err)
-	}
-	return b
+	a.api.close()
+	a.binding.close()
 }
 
 // rawListener creates a listener that accepts raw connections, whatever the configured protocol.

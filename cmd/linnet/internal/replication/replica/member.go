@@ -83,7 +83,7 @@ func Join(ctx context.Context, cfg *config.Config, configOptions ConfigOptions, 
 	}
 	m.Committed = newConfiguration(m.Node, cfg, configOptions, m.log.Load)
 	close(opened)
-	m.start(ctx, m.Node, m.SupportsLinks, cfg.Limits.MemoryBudget)
+	m.start(ctx, m.Node, cfg.Limits.MemoryBudget)
 	m.relay.address = o.Address
 	m.serveCallbacks(m.Callbacks(), m.nodeMetrics(o.Address, o.TLS, m))
 	m.wg.Go(func() { m.load.run(m.relay.ctx, m.ownClients) })

@@ -111,7 +111,7 @@ const (
 func callBack(ctx context.Context, method, path string) ([]byte, error) {
 	from, _ := ctx.Value(http.LocalAddrContextKey).(relayedAddr)
 	if from.via == nil {
-		return nil, errors.New("this node runs an earlier release; restart its process to upgrade it, or send it SIGHUP to reload it")
+		return nil, errors.New("no node has relayed this request")
 	}
 	ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
 	defer cancel()

@@ -31,7 +31,7 @@ type RelayHeader struct {
 	Remote   string `json:"remote"` // the client's address
 	Local    string `json:"local"`  // where it connected
 
-	Callback bool `json:"callback,omitempty"` // the node answers callbacks; see node_api.go
+	Callback bool `json:"callback,omitempty"` // always set; release 0.8 calls no node back without it
 	Own      bool `json:"own,omitempty"`      // the leader itself has accepted it, before its broker started
 }
 
@@ -50,7 +50,6 @@ type relayedConn struct {
 	net.Conn
 	remote, local net.Addr
 	acme          bool // see acmeNetwork
-	callback      bool // see RelayHeader
 	own           bool // see RelayHeader
 }
 
@@ -73,17 +72,12 @@ func (c *relayedConn) CloseWrite() error { return conninfo.CloseWrite(c.Conn) }
 func (c *relayedConn) RemoteAddr() net.Addr { return c.remote }
 
 // LocalAddr returns where the client has connected.
-func (c *relayedConn) LocalAddr() net.Addr {
-	if c.callback {
-		return relayedAddr{c.local, c.Conn, c.own}
-	}
-	return relayedAddr{Addr: c.local}
-}
+func (c *relayedConn) LocalAddr() net.Addr { return relayedAddr{c.local, c.Conn, c.own} }
 
 // relayedAddr is an address of the node that has relayed a client.
 type relayedAddr struct {
 	net.Addr
-	via net.Conn // for cluster.CallBack; nil if the node does not answer callbacks
+	via net.Conn // for cluster.CallBack
 	own bool     // see RelayHeader
 }
 
@@ -124,7 +118,7 @@ func ReadRelayHeader(conn net.Conn) (listener string, c net.Conn, err error) {
 	if err := json.Unmarshal(text, &in); err != nil {
 		return "", nil, err
 	}
-	return in.Listener, &relayedConn{conn, addressOf(in.Network, in.Remote), addressOf(in.Network, in.Local), in.Network == acmeNetwork, in.Callback, in.Own}, nil
+	return in.Listener, &relayedConn{conn, addressOf(in.Network, in.Remote), addressOf(in.Network, in.Local), in.Network == acmeNetwork, in.Own}, nil
 }
 
 // Endpoints delivers relayed clients to the running broker. It has one endpoint for each of the broker's

@@ -1,6 +1,6 @@
 // Package upgradecheck tells an operator what an upgrade to this release changes for one installation.
 //
-// It only reads: the configuration, its files, and GET routes of the broker that is still running. Each item of a later
+// It only reads: the configuration, and GET routes of the broker that is still running. Each item of a later
 // release than the installation's is reported if it applies, omitted if it does not, and otherwise listed as not
 // inspected. The items are in items.go.
 package upgradecheck
@@ -8,13 +8,13 @@ package upgradecheck
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 )
 
 // Get decodes the running broker's response to a GET request for a path under /api/v1.
@@ -24,7 +24,6 @@ type Get func(ctx context.Context, path string, query url.Values, out any) error
 type Installation struct {
 	Config *config.Config
 	Get    Get
-	Proxy  func(*http.Request) (*url.URL, error) // as the environment specifies
 }
 
 // item is a change of behavior that an operator may have to act on.
@@ -46,10 +45,15 @@ type Report struct {
 	Uninspected []string
 }
 
+// oldestRelease is the first one whose installations the items describe completely.
+const oldestRelease datadir.Release = "0.8"
+
+const earlierSteps = "the data still opens, but the earlier steps are only in the changelog and the upgrade check of release 0.8.0, commit 79f3de53"
+
 // Run checks an installation.
 func Run(ctx context.Context, in *Installation) Report {
-	if in.Config.Cluster.IsEdge() {
-		return edgeReport(in.Config)
+	if in.Config.Cluster.IsEdge() { // it has no data
+		return Report{}
 	}
 	dir := in.Config.DataDir
 	if !datadir.Exists(dir, datadir.LockFile) && !datadir.Exists(dir, datadir.StoreDir) {
@@ -57,9 +61,15 @@ func Run(ctx context.Context, in *Installation) Report {
 	}
 	release := in.release(ctx)
 	r := run(ctx, in, release, items)
-	if release == datadir.UnknownRelease {
-		r.Uninspected = append(r.Uninspected, "the installed release (cannot determine it from "+dir+"): the check lists all changes since 0.4; "+
-			"for an exact list, run it as the broker's user while the broker is running")
+	text := earlierSteps
+	if in.Config.Cluster.Address != "" {
+		text += "; " + cluster.OldReleaseRemedy
+	}
+	switch {
+	case release == datadir.UnknownRelease:
+		r.Uninspected = append(r.Uninspected, fmt.Sprintf("releases before %s (%s does not record its release, so it may be that old): %s", oldestRelease, dir, text))
+	case isBefore(release, oldestRelease):
+		r.Changes = append(r.Changes, fmt.Sprintf("releases before %s (last served by %s): %s", oldestRelease, release, text))
 	}
 	return r
 }
@@ -69,7 +79,7 @@ func (in *Installation) release(ctx context.Context) datadir.Release {
 	recorded := datadir.LastRelease(in.Config.DataDir)
 	var node struct{ Version string }
 	if recorded == datadir.UnknownRelease && in.Get(ctx, "/node", nil, &node) == nil {
-		alone := in.Config.Cluster.Address == "" && !in.Config.Cluster.IsEdge()
+		alone := in.Config.Cluster.Address == ""
 		if running := datadir.ParseRelease(node.Version); alone || running != datadir.CurrentRelease() {
 			return running
 		}

@@ -2,19 +2,15 @@ package brokerca
 
 import (
 	"bytes"
-	"errors"
-	"net/http"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/clientcert"
 	"github.com/linnetmq/linnet/internal/pemfile"
 )
 
-// Release 0.6 compares clientcert.Issued with the dates of deletions, and with certificates_from.
-func TestEarlierReleaseCanDateACertificate(t *testing.T) {
+// Logins compare clientcert.Issued with the dates of deletions, and with certificates_from.
+func TestValidityDatesACertificate(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.runAt(t, firstDay, func() {
@@ -41,19 +37,12 @@ func TestEarlierReleaseCanDateACertificate(t *testing.T) {
 	})
 }
 
-func TestEarlierReleaseCannotIgnoreATenantsRestriction(t *testing.T) {
+func TestCertificateFromATenantRaisesTheFormat(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.runAt(t, firstDay, func() {
 		tenantKey := s.addTenant("acme")
 		s.must("POST /user-database/users", userJSON("pump", false), nil)
-		s.apiKey = tenantKey
-		s.access.CheckFeatures = func(f ...config.Feature) error { return errors.New("node n:1 lacks " + f[0].Release) }
-		status := s.call("POST /certificates", `{"username":"pump"}`, nil)
-		if status != http.StatusUnprocessableEntity || !strings.Contains(s.last.Body.String(), "node n:1 lacks 0.7.0") {
-			t.Errorf("during an upgrade from 0.6: %d %s", status, s.last.Body)
-		}
-		s.access.CheckFeatures = nil
 		for _, key := range []string{"", tenantKey} {
 			s.apiKey = key
 			s.issue("pump", 0)
