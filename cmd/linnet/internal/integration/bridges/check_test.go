@@ -43,7 +43,7 @@ rules:
 func Check(cfg *config.Config) error {
 	log := slog.New(slog.DiscardHandler)
 	_, ofTables := newRules(nil, log).tables.Prepare(cfg)
-	_, ofWebhooks := webhookOptions(cfg, log)
+	_, ofWebhooks := NewWebhooks(nil, log).Prepare(cfg)
 	_, ofSources := (&Sources{log: log}).Prepare(cfg)
 	return errors.Join(ofTables, CheckLists(cfg), ofWebhooks, ofSources)
 }

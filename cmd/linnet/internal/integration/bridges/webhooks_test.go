@@ -3,6 +3,7 @@ package bridges
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -13,7 +14,9 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
+	"github.com/linnetmq/linnet/internal/eventpost"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
 )
 
 // TestAnswersToWebhooks has receivers give the first two posts of an event a status. A webhook
@@ -89,6 +92,43 @@ func TestAnswersToWebhooks(t *testing.T) {
 					t.Errorf("%s to all %t: posts %q, counts %+v, want %q, dropped %t", paths[i], want.toAll, posts[paths[i]], f, want.posts, want.isDropped)
 				}
 				mu.Unlock()
+			}
+		})
+	}
+}
+
+func TestWebhookWithoutStore(t *testing.T) {
+	t.Parallel()
+	for events, want := range map[string]string{
+		"[]":          "connected published disconnected",
+		"[published]": "published",
+	} {
+		t.Run(events, func(t *testing.T) {
+			t.Parallel()
+			got := make(chan bridge.Event, 10)
+			receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				var batch struct{ Events []bridge.Notice }
+				body, err := io.ReadAll(r.Body)
+				if err != nil || json.Unmarshal(body, &batch) != nil || r.Header.Get("X-Linnet-Signature") != eventpost.Sign("s", r.Header.Get("X-Linnet-Timestamp"), body) {
+					t.Errorf("invalid request %s with the header %v", body, r.Header)
+				}
+				for _, n := range batch.Events {
+					got <- n.Event
+				}
+			}))
+			t.Cleanup(receiver.Close)
+			s := mqtttest.NewServer(t)
+			cfg := configOf(t, fmt.Sprintf("webhooks: [{url: '%s', events: %s, filters: [t], secret: s}]", receiver.URL, events))
+			if _, err := AddWebhooks(s.Server, cfg, slog.New(slog.DiscardHandler)); err != nil {
+				t.Fatal(err)
+			}
+			c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
+			c.Publish("t", "x", 1, false)
+			c.Disconnect(0)
+			for event := range strings.FieldsSeq(want) {
+				if have := <-got; string(have) != event {
+					t.Errorf("got %s, want %s", have, event)
+				}
 			}
 		})
 	}

@@ -18,7 +18,8 @@ var items = []item{
 	},
 	{
 		release: "0.9", name: "webhooks without a store", find: webhooksWithoutStore,
-		text: `an endpoint that rejects every event now raises the alarm bridge_refusing instead of webhook, and "linnet bridges" counts such events as refused instead of failed`,
+		text: "a shutdown no longer sends the backlog, or disconnected events for the clients that it closes, so select the event started, or use a store; " +
+			`"linnet bridges" now counts rejected events as refused instead of failed`,
 	},
 }
 
