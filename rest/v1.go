@@ -15,11 +15,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/rest/internal/recorder"
 	"github.com/linnetmq/linnet/rest/internal/scan"
 )
 
@@ -113,28 +111,11 @@ func (h *Handler) operationGroups() []operationGroup {
 	}
 }
 
-// releasedSchemaNames holds the schema names that differ from the name of their Go type.
-// Generated clients use these names, so they must not change.
-var releasedSchemaNames = map[reflect.Type]string{
-	reflect.TypeFor[recorder.Connection]():    "Ended",
-	reflect.TypeFor[connectionList]():         "EndedList",
-	reflect.TypeFor[apitypes.ReasonStats]():   "Reason",
-	reflect.TypeFor[publishResult]():          "Published",
-	reflect.TypeFor[recorder.FailedLogin]():   "Stranger",
-	reflect.TypeFor[failedLoginList]():        "StrangerList",
-	reflect.TypeFor[apitypes.ClientSummary](): "Visitor",
-	reflect.TypeFor[clientSummaryList]():      "VisitorList",
-	reflect.TypeFor[subscriptionRequest]():    "WantedSubscription",
-}
-
-// schemaName returns the name of a type in the OpenAPI document. By default it is the name of the
-// Go type without the suffix View, so a renamed type needs an entry in releasedSchemaNames.
+// schemaName returns the name of a type in the OpenAPI document. It is the name of the Go type without
+// the suffix View, so renaming a type renames it in generated clients.
 func schemaName(t reflect.Type, hint string) string {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
-	}
-	if name, ok := releasedSchemaNames[t]; ok {
-		return name
 	}
 	if strings.Contains(t.PkgPath(), "/cmd/linnet/internal/identity/user") { // the user database has its own User, Rule and so on
 		return "Database" + huma.DefaultSchemaNamer(t, hint)

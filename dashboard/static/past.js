@@ -64,23 +64,23 @@ export function pastList(kind, { signal, rows, search = '', onSearch }) {
  */
 const when = (title, time) => ({ title, kind: 'word', text: (r) => ago(time(r)), draw: (r) => h('time', { datetime: time(r), title: date(time(r)) }, ago(time(r))) });
 
-/** @param {API.Reason} r */
+/** @param {API.ReasonStats} r */
 export const reasonText = (r) => visible(r.reason || 'the client disconnected');
 
 /**
  * A short label that links to the client's page. Without a client ID there is no such page.
- * @param {API.Visitor} v
- * @param {API.Reason} r
+ * @param {API.ClientSummary} v
+ * @param {API.ReasonStats} r
  */
 const reasonLabel = (v, r) => (v.client_id && r.label ? h('a', { class: 'same', href: to(['client', v.client_id]), title: reasonText(r) }, r.label) : reasonText(r));
 
 /**
  * A list with one row per client, regardless of the number of attempts.
  * @param {boolean} refused
- * @returns {Kind<API.Visitor>}
+ * @returns {Kind<API.ClientSummary>}
  */
 function connectionSummaries(refused) {
-  const last = (/** @type {API.Visitor} */ v) => v.reasons[0];
+  const last = (/** @type {API.ClientSummary} */ v) => v.reasons[0];
   return {
     label: refused ? 'Refused clients' : 'Disconnects', hint: 'Client, user, address or reason', key: (v) => v.client_id,
     empty: refused ? 'No clients have been refused.' : 'No clients have disconnected.',
@@ -91,7 +91,7 @@ function connectionSummaries(refused) {
         draw: (v) => v.reasons.map((r, i) => h('div', { class: i > 0 ? 'quiet' : '' }, reasonLabel(v, r), (v.reasons.length > 1 || r.count > 1) && h('span', { class: v.reasons.length === 1 && 'narrow' }, ` (${count(r.count)})`))),
       },
       { title: 'Count', kind: 'number wide', text: (v) => count(refused ? v.refusals : v.connections) },
-      when('Last', (/** @type {API.Visitor} */ v) => last(v)?.last),
+      when('Last', (/** @type {API.ClientSummary} */ v) => last(v)?.last),
       { title: 'User', kind: 'name wide', text: (v) => (last(v)?.username ? visible(last(v)?.username) : '–') },
       { title: 'Address', kind: 'word wide', text: (v) => last(v)?.remote ?? '–' },
     ],
@@ -130,11 +130,11 @@ export const changes = {
   find: async (search, limit, signal) => (await get('changes', { search, limit, published: search ? '' : 'false' }, signal)).changes,
 };
 
-/** @type {Kind<API.Stranger>} */
+/** @type {Kind<API.FailedLogin>} */
 export const failedLogins = {
   label: 'Failed logins', hint: 'User or address', empty: 'No failed logins to the dashboard or the API.', key: (s) => s.at + s.from,
   columns: [
-    when('Time', (/** @type {API.Stranger} */ s) => s.at), { title: 'User', kind: 'word', text: (s) => visible(s.name ?? '–') },
+    when('Time', (/** @type {API.FailedLogin} */ s) => s.at), { title: 'User', kind: 'word', text: (s) => visible(s.name ?? '–') },
     { title: 'Address', text: (s) => s.from }, { title: 'Request', kind: 'word wide', text: (s) => `${s.method} ${visible(s.path)}` },
   ],
   find: async (search, limit, signal) => having((await get('logins/refused', { limit: search ? most : limit }, signal)).refused, search),

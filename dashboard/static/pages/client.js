@@ -183,7 +183,7 @@ function subscriptionTable(id, admin) {
 }
 
 function reasonTable() {
-  return new Table(/** @type {import('../table.js').Options<API.Reason>} */ ({
+  return new Table(/** @type {import('../table.js').Options<API.ReasonStats>} */ ({
     label: 'Reasons', key: (r) => `${r.refused} ${r.first}`,
     columns: [
       { title: 'Reason', text: reasonText, draw: (r) => [r.refused && h('b', { class: 'bad' }, 'Refused: '), reasonText(r)] },
@@ -195,7 +195,7 @@ function reasonTable() {
 }
 
 function endedTable() {
-  return new Table(/** @type {import('../table.js').Options<API.Ended>} */ ({
+  return new Table(/** @type {import('../table.js').Options<API.Connection>} */ ({
     label: 'Previous connections', key: (e) => e.at,
     columns: [
       { title: 'Disconnected', text: (e) => date(e.at) },
