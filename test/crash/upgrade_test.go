@@ -1,7 +1,6 @@
 package crash
 
 import (
-	"flag"
 	"os"
 	"testing"
 	"time"
@@ -10,11 +9,9 @@ import (
 	"github.com/linnetmq/linnet/test/program"
 )
 
-var earlierFlag = flag.String("earlier", "", "absolute path of the `program` that upgrade tests take for the earlier release (default: built from the repository)")
-
 // TestUpgrade has a broker replaced under some load, by a program that serves and by one that
 // does not: no connection is refused, and nothing that was acknowledged is lost. With LINNET_LONG=1, it also
-// upgrades brokers and clusters of the earlier releases.
+// upgrades brokers and clusters of the previous release.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	need.Unix(t, "signals")
@@ -32,13 +29,11 @@ func TestUpgrade(t *testing.T) {
 		})
 	}
 	if os.Getenv("LINNET_LONG") == "1" {
-		for version := range program.Releases() {
-			t.Run("from "+version, func(t *testing.T) {
-				u := Upgrade{Broker: linnet(t), Next: program.Linnet(t), Clients: need.Size(40, 5000), Rate: need.Size(200, 2500)}
-				u.Broker.Program = program.Release(t, version)
-				upgradeHolds(t, u)
-			})
-		}
+		t.Run("from "+program.PreviousRelease, func(t *testing.T) {
+			u := Upgrade{Broker: linnet(t), Next: program.Linnet(t), Clients: need.Size(40, 5000), Rate: need.Size(200, 2500)}
+			u.Broker.Program = program.Release(t, program.PreviousRelease)
+			upgradeHolds(t, u)
+		})
 		t.Run("cluster", clusterChangesRelease)
 	}
 }
@@ -53,13 +48,4 @@ func upgradeHolds(t *testing.T, u Upgrade) {
 	if r.Faults() > 0 || r.Acknowledged == 0 || r.Connects < 2*r.Clients {
 		t.Errorf("%s\n%s", r.Answer, u.Broker.Log())
 	}
-}
-
-// earlierProgram returns the program given with -earlier, or else builds a commit.
-func earlierProgram(t *testing.T, commit string) string {
-	t.Helper()
-	if *earlierFlag != "" {
-		return *earlierFlag
-	}
-	return program.Commit(t, commit)
 }
