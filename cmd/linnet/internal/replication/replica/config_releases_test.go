@@ -67,11 +67,11 @@ func TestOnlyCommittedFeaturesAreProof(t *testing.T) {
 func TestFilesPassTheGate(t *testing.T) {
 	t.Parallel()
 	const group = "consumers: [{name: g, filter: g, order: topic}]\n"
-	node, term := aloneWithRelease(t, "0.7.0")
+	node, term := aloneWithRelease(t, "0.7.0") // it stands for a release that has none of the settings
 	s := newSite(t, node, "yaml", group)
 	s.lead(term)
 	s.write("yaml", group+"sessions: {resend_expired: false}")
-	if _, err := s.reload(); !strings.Contains(fmt.Sprint(err), "sessions.resend_expired") {
+	if _, err := s.reload(); !strings.Contains(fmt.Sprint(err), `does not support "sessions"`) {
 		t.Errorf("a reload: %v", err)
 	}
 	for fields, isCommitted := range map[string]bool{"filter: g, refused: {blocking: dead_letter}": false, "filter: h": true} {
