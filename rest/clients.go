@@ -183,7 +183,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: ScopeAdmin, tag: "clients",
 		summary: "Delete the sessions that match a selection",
 		description: "Works like deleteClient, one page at a time. Repeat the request with the returned cursor until no cursor is returned. At least one of " +
-			"search, username, listener, address, tenant and connected is required. The queues of consumer groups are skipped, and for a tenant, " +
+			"search, username, listener, address, tenant and connected is required. The queues of consumer groups and former members are skipped, and for a tenant, " +
 			"sessions with messages on reserved topics.",
 	}, api.deleteClients)
 }
@@ -215,7 +215,9 @@ const concurrentDeletions = 100
 
 // deleteSessions skips the sessions that are gone or may not be deleted, and stops if the store fails.
 func (api *clientAPI) deleteSessions(ctx context.Context, all []mqtt.SessionInfo) (deleted int, failure error) {
-	all = slices.DeleteFunc(all, func(s mqtt.SessionInfo) bool { return strings.HasPrefix(s.ClientID, mqtt.ConsumerGroupPrefix) })
+	all = slices.DeleteFunc(all, func(s mqtt.SessionInfo) bool {
+		return strings.HasPrefix(s.ClientID, mqtt.ConsumerGroupPrefix) || mqtt.IsMemberQueue(s.ClientID)
+	})
 	for batch := range slices.Chunk(all, concurrentDeletions) {
 		results := make([]error, len(batch))
 		var wg sync.WaitGroup

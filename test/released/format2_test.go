@@ -18,7 +18,6 @@ import (
 	"github.com/linnetmq/linnet/test/crash"
 	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
-	"github.com/linnetmq/linnet/test/testport"
 )
 
 // format2Dir is the folder of a release that holds its stores of format 2. Releases before 0.3.0 have none.
@@ -31,7 +30,7 @@ type deployment struct {
 }
 
 func deployments() []deployment {
-	all := []deployment{{"members", fillMembers, checkMembers}, {"cluster", fillCluster, checkCluster}}
+	all := []deployment{{"cluster", fillCluster, checkCluster}}
 	for _, engine := range engines {
 		all = append(all, deployment{
 			name: engine,
@@ -58,7 +57,7 @@ func deployments() []deployment {
 	return all
 }
 
-// TestStoresOfFormat2 opens the stores with history, delayed messages, members and a cluster that releases wrote.
+// TestStoresOfFormat2 opens the stores with history, delayed messages and a cluster that releases wrote.
 func TestStoresOfFormat2(t *testing.T) {
 	t.Parallel()
 	self := program.Linnet(t)
@@ -171,78 +170,6 @@ func hosts(t *testing.T, dir string) []string {
 		t.Fatal(err)
 	}
 	return strings.Fields(string(text))
-}
-
-// memberPeers returns the value of --member-peers. Unlike Raft nodes, members can restart at other addresses.
-func memberPeers(t *testing.T, dir string) string {
-	t.Helper()
-	if !need.HasLoopbackAliases {
-		return "a=" + testport.Address(t) + ",b=" + testport.Address(t)
-	}
-	h := hosts(t, dir)
-	return "a=" + h[0] + ":7402,b=" + h[1] + ":7402"
-}
-
-func startMember(t *testing.T, program, dir, name, peers string) *server {
-	t.Helper()
-	return serve(t, "pebble", program, filepath.Join(dir, name), "--member", name, "--member-peers", peers)
-}
-
-// fillMembers leaves, at member a, messages for a subscriber of member b, and a second session of
-// a client whose first one is at b.
-func fillMembers(t *testing.T, program, dir string) {
-	t.Helper()
-	peers := memberPeers(t, dir)
-	a := startMember(t, program, dir, "a", peers)
-	defer a.kill()
-	b := startMember(t, program, dir, "b", peers)
-	for _, id := range []string{"reader", "roamer"} {
-		c := b.connect(durable(id, true), false)
-		c.Subscribe(id+"/old/#", 2)
-		c.Disconnect(0)
-	}
-	watcher := b.connect(&packets.Connect{Version: packets.V5, ClientID: "watcher", CleanStart: true}, false)
-	watcher.Subscribe("retained", 1)
-	publisher := a.connect(durable("publisher", true), false)
-	publisher.Publish("retained", "both", 1, true)
-	watcher.Message() // so the members are linked
-	b.kill()
-
-	publisher.Publish("reader/old/1", "one", 1, false)
-	publisher.Publish("reader/old/2", "two", 2, false)
-	roamer := a.connect(durable("roamer", false), false)
-	roamer.Subscribe("roamer/new/#", 2)
-	roamer.Disconnect(0)
-	publisher.Publish("roamer/old/1", "old", 2, false)
-	publisher.Publish("roamer/new/1", "new", 2, false)
-}
-
-func checkMembers(t *testing.T, program, dir string) {
-	t.Helper()
-	peers := memberPeers(t, dir)
-	a := startMember(t, program, dir, "a", peers)
-	defer a.kill()
-	b := startMember(t, program, dir, "b", peers)
-	defer b.kill()
-	want(t, b.connect(durable("reader", false), true), []packets.Publish{
-		{Topic: "reader/old/1", Payload: []byte("one"), QoS: 1},
-		{Topic: "reader/old/2", Payload: []byte("two"), QoS: 2},
-	})
-	roamer := b.connect(durable("roamer", false), true)
-	got := map[string]bool{}
-	for range 2 {
-		got[string(roamer.Message().Payload)] = true
-	}
-	if !got["old"] || !got["new"] {
-		t.Errorf("the merged session received %v, want the messages of both sessions", got)
-	}
-	for i, s := range []*server{a, b} {
-		c := s.connect(durable(fmt.Sprint("visitor", i), true), false)
-		c.Subscribe("retained", 1)
-		if pk := c.Message(); string(pk.Payload) != "both" {
-			t.Errorf("the retained message: %+v", pk)
-		}
-	}
 }
 
 func clusterPeers(t *testing.T, dir string) (peers []string) {
