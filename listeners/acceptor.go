@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/internal/errinfo"
 	"github.com/linnetmq/linnet/internal/loopback"
 	"github.com/linnetmq/linnet/internal/refusals"
 	"github.com/linnetmq/linnet/internal/workerpool"
@@ -82,8 +82,6 @@ func (a *acceptor) Address() string {
 // over: bad PROXY headers, failed TLS handshakes, refused WebSocket upgrades.
 func (a *acceptor) Refused() uint64 { return a.refused.Load() }
 
-var _ hookext.PortAdvisor = (*acceptor)(nil)
-
 // KnowPorts sets a function that returns the port of another protocol, or "" if there is none, so that the
 // error for a client on the wrong port can name the right one. mqtt.Server calls it before Listen.
 func (a *acceptor) KnowPorts(port func(protocol string) string) { a.ports = port }
@@ -92,7 +90,7 @@ func (a *acceptor) KnowPorts(port func(protocol string) string) { a.ports = port
 // address and what to do about it. A nil log disables logging.
 func (a *acceptor) Listen(log *slog.Logger) error {
 	if err := a.listen(log); err != nil {
-		return &hookext.ListenerError{ID: a.id, Err: err}
+		return &errinfo.ListenerError{ID: a.id, Err: err}
 	}
 	return nil
 }
@@ -159,7 +157,7 @@ func (a *acceptor) Serve(establish func(net.Conn) error) error {
 		return nil
 	}
 	if ln == nil {
-		return &hookext.ListenerError{ID: a.id, Err: errNotListening}
+		return &errinfo.ListenerError{ID: a.id, Err: errNotListening}
 	}
 	var yieldPoint *yield.Point
 	if _, overTCP := ln.Addr().(*net.TCPAddr); overTCP {

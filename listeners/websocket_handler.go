@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/internal/errinfo"
 )
 
 // WebsocketHandler accepts MQTT over WebSocket on the caller's own HTTP server. It is an http.Handler, and a
@@ -54,16 +54,16 @@ func (h *WebsocketHandler) Refused() uint64 { return h.ws.Refused() }
 func (h *WebsocketHandler) Listen(log *slog.Logger) error {
 	d := &h.ws
 	if d.cfg.TLSConfig != nil || d.cfg.ProxyProtocol {
-		return &hookext.ListenerError{ID: d.id, Err: errors.New("TLSConfig and ProxyProtocol would have no effect because the HTTP server owns the connections")}
+		return &errinfo.ListenerError{ID: d.id, Err: errors.New("TLSConfig and ProxyProtocol would have no effect because the HTTP server owns the connections")}
 	}
 	if err := d.cfg.validate(); err != nil {
-		return &hookext.ListenerError{ID: d.id, Err: err}
+		return &errinfo.ListenerError{ID: d.id, Err: err}
 	}
 	select {
 	case <-d.done:
-		return &hookext.ListenerError{ID: d.id, Err: errClosedBefore}
+		return &errinfo.ListenerError{ID: d.id, Err: errClosedBefore}
 	case <-h.serving:
-		return &hookext.ListenerError{ID: d.id, Err: errors.New("already serving")}
+		return &errinfo.ListenerError{ID: d.id, Err: errors.New("already serving")}
 	default:
 	}
 	if log != nil {

@@ -148,10 +148,10 @@ func (sub *subscription) matches(topic string) bool {
 // disconnected, and the OnDeliveryCheck hooks are called again for all subscriptions of the others. It blocks
 // until that is done, which takes a while with very many clients. CONNECTs and SUBSCRIBEs in progress are
 // rechecked as well. Offline sessions are checked when their client reconnects.
-func (s *Server) RecheckAccess() { s.recheckClients(func(*Client) bool { return true }) }
+func (s *Server) RecheckAccess() { s.RecheckClients(func(*Client) bool { return true }) }
 
-// recheckClients is RecheckAccess for a change that affects only some clients.
-func (s *Server) recheckClients(affected func(*Client) bool) {
+// RecheckClients is RecheckAccess for a change that affects only some clients.
+func (s *Server) RecheckClients(affected func(*Client) bool) {
 	s.accessEpoch.Add(1)
 	s.index.Outdate() // routes also cache the denials of offline sessions
 	for _, c := range s.connections() {

@@ -5,7 +5,6 @@ import (
 	"hash/maphash"
 	"sync"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -38,9 +37,9 @@ func (set *hookSet) checkEachDelivery() {
 // checksOnlyFilters reports whether a hook can deny a filter, but not keep its topics from a wider one.
 func checksOnlyFilters(hook any) bool {
 	switch hook.(type) {
-	case DeliveryChecker, accessext.NoSecrets:
+	case DeliveryChecker, NoSecrets:
 		return false
-	case ACLChecker, boolACLChecker:
+	case ACLChecker, BoolACLChecker:
 		return !isAllowHook(hook)
 	}
 	return false
@@ -121,3 +120,9 @@ func (d *deniedTopics) has(topic string, epoch uint64) bool {
 	_, found := d.hashes[maphash.String(d.seed, topic)]
 	return found && epoch == d.epoch
 }
+
+// NoSecrets is a hook whose OnACLCheck does not decide who may read a topic, so it needs no OnDeliveryCheck.
+type NoSecrets interface{ KeepsNoSecrets() }
+
+// CheckEachDelivery is a marker that is added like a hook. It turns on Options.CheckACLOnDelivery.
+type CheckEachDelivery struct{}

@@ -3,26 +3,26 @@ package mqtt
 import (
 	"cmp"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/packets"
 )
 
-// dryRunner passes a request through the functions that check a real one, so that explanations match decisions.
-type dryRunner struct{ server *Server }
+// DryRunner runs a server's access checks and limits without counting, logging or changing anything. It passes a request
+// through the functions that check a real one, so that explanations match decisions.
+type DryRunner struct{ server *Server }
 
-// dryRuns lets Server embed its dryRunner as an unexported field, for accessext.Of.
-type dryRuns = accessext.Holder[accessext.DryRunner[*Client]]
+// DryRun returns the server's DryRunner.
+func (s *Server) DryRun() DryRunner { return DryRunner{s} }
 
-func (s *Server) attachAccessChecks(hook any) {
-	if h, ok := hook.(accessext.DryRunHook[*Client]); ok {
-		h.AttachDryRunner(dryRunner{s})
-	}
-	if h, ok := hook.(accessext.RecheckHook[*Client]); ok {
-		h.AttachRecheck(s.recheckClients)
-	}
-}
+// The actions of a dry run.
+const (
+	ActionPublish     = "publish"
+	ActionSubscribe   = "subscribe"
+	ActionReceive     = "receive"
+	ActionUnsubscribe = "unsubscribe"
+)
 
-func (d dryRunner) NewClient(clientID, username, listener string) *Client {
+// NewClient returns a client without a connection, session or mount point. clientID is a full name.
+func (d DryRunner) NewClient(clientID, username, listener string) *Client {
 	c := d.server.NewClient(nil, listener, clientID, false)
 	c.username = username
 	if t := d.server.tenants.ofClient(clientID); t != nil {
@@ -31,15 +31,16 @@ func (d dryRunner) NewClient(clientID, username, listener string) *Client {
 	return c
 }
 
-func (d dryRunner) Check(c *Client, action, topic string) error {
+// Check returns why such a client would be denied an action, or nil. The topic is a local name, with any prefix.
+func (d DryRunner) Check(c *Client, action, topic string) error {
 	set := *c.hooks()
 	set.onAccessDecided = nil
 	switch action {
-	case accessext.Publish:
+	case ActionPublish:
 		return d.publish(&set, c, topic)
-	case accessext.Subscribe:
+	case ActionSubscribe:
 		return d.subscribe(&set, c, topic)
-	case accessext.Receive:
+	case ActionReceive:
 		if err := set.custom.explainDelivery(c, topic); err != nil {
 			return err
 		}
@@ -49,7 +50,7 @@ func (d dryRunner) Check(c *Client, action, topic string) error {
 		if check := set.hookDeliveryCheck(c, topic); check == nil || (*check)(topic) {
 			return nil
 		}
-	case accessext.Unsubscribe:
+	case ActionUnsubscribe:
 		pk := set.changeUnsubscribe(c, &packets.Unsubscribe{Filters: []string{topic}})
 		if set.filterChecker == nil || set.filterChecker.MayUnsubscribe(c, pk.Filters[0]) {
 			return nil
@@ -58,27 +59,32 @@ func (d dryRunner) Check(c *Client, action, topic string) error {
 	return errNotAuthorized
 }
 
-func (d dryRunner) HasWorkingSubscription(clientID, filter string) bool {
+// HasWorkingSubscription reports whether a connected client has a subscription that the ACL allows now, also one that
+// its durable session has kept when a repeated SUBSCRIBE was refused. Both names are full ones.
+func (d DryRunner) HasWorkingSubscription(clientID, filter string) bool {
 	c, connected := d.server.Client(clientID)
 	if !connected {
 		return false
 	}
 	sess := c.session.Load()
 	local, ok := c.Namespace().Local(filter) //arch:ok a local topic, not a time zone
-	return ok && sess != nil && sess.subscriptionTo(filter) != nil && d.Check(c, accessext.Subscribe, local) == nil
+	return ok && sess != nil && sess.subscriptionTo(filter) != nil && d.Check(c, ActionSubscribe, local) == nil
 }
 
-func (d dryRunner) CheckMessage(c *Client, m accessext.Message) error {
+// CheckMessage returns the error for a message from c that exceeds a limit, or nil.
+func (d DryRunner) CheckMessage(c *Client, m MessageSummary) error {
 	limits := d.server.current.Load().limitsOf(c)
 	return limits.check(m, "")
 }
 
-func (d dryRunner) MaximumPayload(listener string, overhead int) int {
+// MaximumPayload returns the size of the largest payload that the clients of a listener may send, in a packet that
+// has overhead bytes besides the payload.
+func (d DryRunner) MaximumPayload(listener string, overhead int) int {
 	limits := d.server.current.Load().messageLimits(listener)
 	return int(limits.maximumPayload(uint(overhead)))
 }
 
-func (d dryRunner) publish(set *hookSet, c *Client, topic string) error {
+func (d DryRunner) publish(set *hookSet, c *Client, topic string) error {
 	s := d.server
 	if e := s.commands.Load(); e != nil && topic == e.topic && c.ns == nil {
 		return set.checkACL(c, topic, true)
@@ -87,7 +93,7 @@ func (d dryRunner) publish(set *hookSet, c *Client, topic string) error {
 	return p.authorize(set, &packets.Publish{Topic: c.ns.FullTopic(cmp.Or(s.Prefixes().ParseName(topic).Topic, topic))}, false)
 }
 
-func (dryRunner) subscribe(set *hookSet, c *Client, filter string) error {
+func (DryRunner) subscribe(set *hookSet, c *Client, filter string) error {
 	pk := set.changeSubscribe(c, &packets.Subscribe{Subscriptions: []packets.Subscription{{Filter: filter}}})
 	request, err := c.parseFilterRequest(pk.Subscriptions[0], &pk.Properties)
 	if err == nil {

@@ -1,12 +1,16 @@
 package mqtt
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/linnetmq/linnet/internal/accessext"
-)
-
-type filterChecker = accessext.FilterChecker[*Client, Decision]
+// FilterChecker is an ACL hook that also has rules about $share and about unsubscribing.
+type FilterChecker interface {
+	OnACLCheck(c *Client, topic string, write bool) (Decision, error)
+	// AuthorizeShared replaces this hook's OnACLCheck for a shared subscription, and gets the filter with its prefix.
+	// The other ACL hooks are called as usual, before and after it.
+	AuthorizeShared(c *Client, filter string) (Decision, error)
+	// MayUnsubscribe reports whether a client may remove a subscription. The filter has its prefix.
+	MayUnsubscribe(c *Client, filter string) bool
+}
 
 // decideSubscription returns an error if a client may not subscribe. plain is the filter without $share, which is
 // what all ACL checkers get except the filterChecker.

@@ -95,7 +95,7 @@ func (s *Server) track(c *Client) error {
 		return ErrServerClosed
 	}
 	if s.removed[c.listener] {
-		return errListenerRemoved
+		return ErrListenerRemoved
 	}
 	s.clients[c] = struct{}{}
 	s.connecting[c.listener]++

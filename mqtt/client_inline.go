@@ -6,7 +6,6 @@ import (
 	"net"
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -107,7 +106,7 @@ func (s *Server) validateExternal(pk *packets.Publish) error {
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
 	limits := s.current.Load().messageLimits("")
-	if err := limits.check(accessext.Message{PacketSize: uint(len(b)), PayloadSize: uint(len(pk.Payload))}, ""); err != nil {
+	if err := limits.check(MessageSummary{PacketSize: uint(len(b)), PayloadSize: uint(len(pk.Payload))}, ""); err != nil {
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/pause"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -93,7 +92,7 @@ func (s *Server) attach(c *Client, cleanStart bool, until time.Time) (attachment
 
 func (c *Client) mayReplaceSession(owner string) bool {
 	return slices.ContainsFunc(c.hooks().hooks, func(hook any) bool {
-		checker, ok := hook.(accessext.OwnerChecker[*Client])
+		checker, ok := hook.(OwnerChecker)
 		return ok && checker.MayReplaceSession(c, owner)
 	})
 }
@@ -239,4 +238,10 @@ func (c *Client) recordTakeover(old *Client) {
 		c.server.log.Warn("clients with the same client ID keep disconnecting each other; give each client a unique ID",
 			"client_id", c.clientID, "remote", c.RemoteAddr(), "other", old.RemoteAddr())
 	}
+}
+
+// OwnerChecker is a hook that knows which users exist.
+type OwnerChecker interface {
+	// MayReplaceSession reports whether an authenticated client may discard the offline session of another username.
+	MayReplaceSession(c *Client, owner string) bool
 }

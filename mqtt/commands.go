@@ -3,22 +3,28 @@ package mqtt
 import (
 	"slices"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
 
-type commandRunner = hookext.CommandRunner[*Client]
+// CommandRunner is a hook that consumes the messages on one topic, as Mosquitto's plugins do under $CONTROL.
+// It gets only what a connected client publishes directly and the ACL allows. Nothing else,
+// not even an inline client, can publish under the topic's first level, which must begin with $.
+type CommandRunner interface {
+	CommandTopics() (command, response string)
+	// RunCommand runs on the client's reader. done, if not nil, is called after the response is published.
+	RunCommand(c *Client, payload []byte) (response []byte, done func(), err error)
+}
 
-// commandEndpoint is a commandRunner and its topics.
+// commandEndpoint is a CommandRunner and its topics.
 type commandEndpoint struct {
-	runner          commandRunner
+	runner          CommandRunner
 	topic, response string
 	refusal         error // for the other messages under its first level
 }
 
 func (s *Server) attachCommandRunner(hook any) {
-	if runner, ok := hook.(commandRunner); ok {
+	if runner, ok := hook.(CommandRunner); ok {
 		e := &commandEndpoint{runner: runner}
 		e.topic, e.response = runner.CommandTopics()
 		e.refusal = protocolErrorf(packets.ErrNotAuthorized, "under %s, only commands that a client publishes directly to %s are accepted",

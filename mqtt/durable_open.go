@@ -4,7 +4,6 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -36,7 +35,7 @@ func (s *Server) isStopping() bool {
 // list saves a search of the store for each of those. It gives up after as many deliveries as there are sessions, so
 // that the list does not cost more than it can save.
 func (s *Server) listStoredQueues() {
-	lister, ok := s.options.Store.(hookext.QueueLister)
+	lister, ok := s.options.Store.(QueueLister)
 	if !ok {
 		return
 	}
@@ -127,7 +126,7 @@ func (s *session) measureStored(first, last *StoredReference) (messages int, byt
 	missing := ^uint64(0) // places without a delivery that the read has yet to pass
 	if first.Place == last.Place {
 		missing = 0
-	} else if counter, ok := store.(hookext.QueueCounter); ok && last.QoS > 0 { // otherwise it is released, and its Total is too high
+	} else if counter, ok := store.(QueueCounter); ok && last.QoS > 0 { // otherwise it is released, and its Total is too high
 		if count, reached, err := counter.CountQueue(id, maximumCounted); err == nil {
 			missing = reached + 1 - first.Place - uint64(count)
 		}

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"unicode"
 
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/slowness"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -34,15 +32,17 @@ var ErrIgnorePacket = errors.New("packet ignored")
 //
 // Serve logs a warning about each hook that was refused, and about such a method with another signature.
 func (s *Server) AddHook(hook, config any) error {
-	if hooks, ok := hook.(accessext.DryRun); ok {
-		_, err := newHookSet(hooks)
-		return err
-	}
 	if s.isClosed() {
 		return ErrServerClosed
 	}
 	err := s.addHook(hook, config)
 	s.reviewAdded(hook, err)
+	return err
+}
+
+// ValidateHooks returns the error that AddHook would return for the methods of the hooks. It does not call them.
+func ValidateHooks(hooks ...any) error {
+	_, err := newHookSet(hooks)
 	return err
 }
 
@@ -52,7 +52,7 @@ func (s *Server) addHook(hook, config any) error {
 	if err := addEvents(&alone, hook, name); err != nil {
 		return err
 	}
-	if h, ok := hook.(hookext.Initializer); ok {
+	if h, ok := hook.(Initializer); ok {
 		if err := h.Init(config); err != nil {
 			return fmt.Errorf("init hook %s: %w", name, err)
 		}
@@ -74,13 +74,12 @@ func (s *Server) addHook(hook, config any) error {
 func (s *Server) attachHook(hook any) error {
 	s.attachBirthRecorder(hook)
 	s.attachCommandRunner(hook)
-	s.attachAccessChecks(hook)
 	s.attachTopicReserver(hook)
 	s.attachGroup(hook)
 	switch h := hook.(type) {
-	case hookext.Attacher[*Server]:
+	case Attacher:
 		h.Attach(s)
-	case hookext.FallibleAttacher[*Server]:
+	case FallibleAttacher:
 		return h.Attach(s)
 	}
 	return nil
@@ -110,7 +109,7 @@ func (s *Server) installHooks(next *hookSet) {
 }
 
 func (s *Server) stopHook(hook any) {
-	if h, ok := hook.(hookext.Stopper); ok {
+	if h, ok := hook.(Stopper); ok {
 		if err := h.Stop(); err != nil {
 			s.log.Warn("cannot stop hook", "hook", hookName(hook), "err", err)
 		}
@@ -118,7 +117,7 @@ func (s *Server) stopHook(hook any) {
 }
 
 func hookName(hook any) string {
-	if h, ok := hook.(hookext.Identifier); ok {
+	if h, ok := hook.(Identifier); ok {
 		return h.ID()
 	}
 	return fmt.Sprintf("%T", hook)
@@ -138,11 +137,11 @@ func newHookSet(hooks []any) (*hookSet, error) {
 // add appends a hook to the set.
 func (set *hookSet) add(hook any) error {
 	set.hooks = append(set.hooks, hook)
-	if marker, ok := hook.(accessext.CustomHooks); ok {
+	if marker, ok := hook.(CustomHooks); ok {
 		set.custom.adding = bool(marker)
 		return nil
 	}
-	if _, ok := hook.(accessext.CheckEachDelivery); ok {
+	if _, ok := hook.(CheckEachDelivery); ok {
 		set.checkEachDelivery()
 		return nil
 	}
@@ -150,22 +149,22 @@ func (set *hookSet) add(hook any) error {
 		set.custom.meters = meters
 		return nil
 	}
-	if p, ok := hook.(pacer); ok {
+	if p, ok := hook.(Pacer); ok {
 		set.pacers = append(set.pacers, p)
 	}
 	if set.custom.adding {
 		return set.addCustom(hook)
 	}
-	if checker, ok := hook.(filterChecker); ok {
+	if checker, ok := hook.(FilterChecker); ok {
 		set.filterChecker, set.filterCheckerAt = checker, len(set.aclCheckers)
 	}
-	if replacer, ok := hook.(clientIDReplacer); ok {
+	if replacer, ok := hook.(ClientIDReplacer); ok {
 		set.clientIDReplacer = replacer
 	}
 	if resolver, ok := hook.(TenantResolver); ok {
 		set.tenantResolver = resolver
 	}
-	if m, ok := hook.(mounter); ok {
+	if m, ok := hook.(Mounter); ok {
 		set.mounter = m
 	}
 	return addEvents(set, hook, hookName(hook))
@@ -188,7 +187,7 @@ func addEvents(set *hookSet, hook any, name string) error {
 	}
 	found := false
 	switch hook.(type) {
-	case TenantResolver, mounter, pacer, accessext.CustomHooks, accessext.CheckEachDelivery, *slowness.Group:
+	case TenantResolver, Mounter, Pacer, CustomHooks, CheckEachDelivery, *slowness.Group:
 		found = true
 	}
 	for m := range reflect.TypeOf(hook).Methods() {
@@ -200,7 +199,7 @@ func addEvents(set *hookSet, hook any, name string) error {
 		}
 		found = true
 	}
-	if _, lists := hook.(boolACLChecker); lists {
+	if _, lists := hook.(BoolACLChecker); lists {
 		set.hasAllowList = true
 	}
 	if found {

@@ -13,7 +13,7 @@ import (
 // customHooks is the part of a hookSet for the hooks of a custom build. A request needs the consent of the built-in
 // hooks and of every custom one, so a custom hook never widens access. Its refusals carry its name.
 type customHooks struct {
-	adding     bool // see accessext.CustomHooks
+	adding     bool // see CustomHooks
 	aclCount   int  // they are the first of hookSet.aclCheckers
 	logins     []func(*Client, *packets.Connect) error
 	deliveries []func(c *Client, topic string) error // only for explanations
@@ -71,7 +71,7 @@ func (set *hookSet) addCustom(hook any) error {
 }
 
 func (h *customHooks) addLogins(own *hookSet, hook any, name string) {
-	_, returnsBool := hook.(boolAuthenticator)
+	_, returnsBool := hook.(BoolAuthenticator)
 	for _, accepts := range own.logins {
 		h.logins = append(h.logins, func(c *Client, pk *packets.Connect) error {
 			return refusedBy(name, denialOf(allowIf(accepts(c, pk.Username, pk.Password)), true))
@@ -125,3 +125,7 @@ func (h *customHooks) explainDelivery(c *Client, topic string) error {
 	}
 	return nil
 }
+
+// CustomHooks is a marker that is added like a hook. The hooks between a true and a false one are those of a custom
+// build: they can refuse what other hooks allow, but allow nothing themselves.
+type CustomHooks bool

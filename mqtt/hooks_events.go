@@ -352,3 +352,13 @@ type StoredRetainedMessages interface {
 type StoredSysInfo interface {
 	StoredSysInfo() (*Stats, error)
 }
+
+// BoolAuthenticator is a hook whose true allows a client to connect, and whose false leaves the decision to others.
+type BoolAuthenticator interface {
+	OnConnectAuthenticate(c *Client, pk *packets.Connect) bool
+}
+
+// BoolACLChecker is a hook whose true allows access to a topic, and whose false leaves the decision to others.
+type BoolACLChecker interface {
+	OnACLCheck(c *Client, topic string, write bool) bool
+}

@@ -1,10 +1,6 @@
 package mqtt
 
-import (
-	"slices"
-
-	"github.com/linnetmq/linnet/internal/accessext"
-)
+import "slices"
 
 // hookGroup is the hooks that directly follow their owner. They are replaced together, so that no packet meets a
 // mixture of old and new access checks.
@@ -15,7 +11,7 @@ type hookGroup struct {
 }
 
 func (s *Server) attachGroup(hook any) {
-	if owner, ok := hook.(accessext.GroupOwner); ok {
+	if owner, ok := hook.(GroupOwner); ok {
 		owner.AttachGroup((&hookGroup{server: s, owner: hook}).replace)
 	}
 }
@@ -47,6 +43,13 @@ func (g *hookGroup) replace(hooks []any) error {
 }
 
 func isCommandRunner(hook any) bool {
-	_, ok := hook.(commandRunner)
+	_, ok := hook.(CommandRunner)
 	return ok
+}
+
+// GroupOwner is a hook that owns the hooks directly after it, and replaces them while the server runs.
+type GroupOwner interface {
+	// AttachGroup receives a function that atomically replaces the group, once the owner has been added. That function
+	// calls neither Init, Attach nor Stop. The owner must be comparable.
+	AttachGroup(replace func(hooks []any) error)
 }

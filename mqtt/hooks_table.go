@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -31,12 +30,12 @@ type hookSet struct {
 	allowsByDefault      bool             // allow topics that no ACL checker decides, see HookFuncs.OnConnect
 	hasAllowList         bool             // an ACL checker returns a bool, so it can only list what is allowed
 	checksEachDelivery   bool             // see Options.CheckACLOnDelivery
-	filterChecker        filterChecker    // may be nil
+	filterChecker        FilterChecker    // may be nil
 	filterCheckerAt      int              // its index in aclCheckers
-	clientIDReplacer     clientIDReplacer // may be nil
+	clientIDReplacer     ClientIDReplacer // may be nil
 	tenantResolver       TenantResolver   // may be nil
-	mounter              mounter          // may be nil
-	pacers               []pacer
+	mounter              Mounter          // may be nil
+	pacers               []Pacer
 	deliveryCheckers     []func(*Client, string) func(string) bool
 	onAccessDecided      []func(*Client, string, bool, error)
 	onReadmit            []func(*Client) error
@@ -116,7 +115,7 @@ var events = []event{
 			return h.OnConnectAuthenticate
 		}),
 	on("OnConnectAuthenticate", func(s *hookSet) *[]func(*Client, *packets.Connect) (Decision, error) { return &s.authenticators },
-		func(h boolAuthenticator) func(*Client, *packets.Connect) (Decision, error) {
+		func(h BoolAuthenticator) func(*Client, *packets.Connect) (Decision, error) {
 			return func(c *Client, pk *packets.Connect) (Decision, error) {
 				return allowIf(h.OnConnectAuthenticate(c, pk)), nil
 			}
@@ -124,7 +123,7 @@ var events = []event{
 	on("OnACLCheck", func(s *hookSet) *[]func(*Client, string, bool) (Decision, error) { return &s.aclCheckers },
 		func(h ACLChecker) func(*Client, string, bool) (Decision, error) { return h.OnACLCheck }),
 	on("OnACLCheck", func(s *hookSet) *[]func(*Client, string, bool) (Decision, error) { return &s.aclCheckers },
-		func(h boolACLChecker) func(*Client, string, bool) (Decision, error) {
+		func(h BoolACLChecker) func(*Client, string, bool) (Decision, error) {
 			return func(c *Client, topic string, write bool) (Decision, error) {
 				return allowIf(h.OnACLCheck(c, topic, write)), nil
 			}
@@ -184,10 +183,6 @@ var events = []event{
 	on("StoredRetainedMessages", func(s *hookSet) *[]func() ([]StoredMessage, error) { return &s.storedRetained }, func(h StoredRetainedMessages) func() ([]StoredMessage, error) { return h.StoredRetainedMessages }),
 	on("StoredSysInfo", func(s *hookSet) *[]func() (*Stats, error) { return &s.storedSysInfo }, func(h StoredSysInfo) func() (*Stats, error) { return h.StoredSysInfo }),
 }
-
-type boolAuthenticator = accessext.BoolAuthenticator[*Client]
-
-type boolACLChecker = accessext.BoolACLChecker[*Client]
 
 func allowIf(ok bool) Decision {
 	if ok {

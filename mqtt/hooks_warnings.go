@@ -5,8 +5,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // reviewAdded records the result of AddHook for Serve, since a program may ignore it. Once the server runs, it warns at once.
@@ -30,10 +28,10 @@ func (s *Server) warnAboutHook(set *hookSet, hook any) {
 	if method := pointerMethod(hook); method != "" {
 		s.log.Warn("hook method is never called", "hook", hookName(hook), "method", method, "cure", "add the hook as a pointer")
 	}
-	_, inits := hook.(hookext.Initializer)
-	_, attaches := hook.(hookext.Attacher[*Server])
-	_, attachesOrFails := hook.(hookext.FallibleAttacher[*Server])
-	_, stops := hook.(hookext.Stopper)
+	_, inits := hook.(Initializer)
+	_, attaches := hook.(Attacher)
+	_, attachesOrFails := hook.(FallibleAttacher)
+	_, stops := hook.(Stopper)
 	for _, m := range []struct {
 		name, signature string
 		isCalled        bool
@@ -79,8 +77,8 @@ func (s *Server) warnAboutHooks() {
 	allowsAll := slices.IndexFunc(set.hooks, isAllowHook)
 	for i, hook := range set.hooks {
 		s.warnAboutHook(set, hook)
-		_, listsUsers := hook.(boolAuthenticator)
-		_, listsTopics := hook.(boolACLChecker)
+		_, listsUsers := hook.(BoolAuthenticator)
+		_, listsTopics := hook.(BoolACLChecker)
 		switch {
 		case allowsAll >= 0 && (listsUsers || listsTopics):
 			log.Warn("the allow-all hook overrides another hook's denials", "hook", hookName(hook),

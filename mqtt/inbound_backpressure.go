@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -53,7 +52,7 @@ func (s *Server) storeLoad() storeLoad {
 		return storeKeepsUp
 	}
 	pending = heapGrowth * (pending + s.memory.largeInput.Load())
-	if counter, ok := store.(hookext.PendingCounter); ok {
+	if counter, ok := store.(PendingCounter); ok {
 		pending += commitOverhead * counter.PendingTransactions()
 	}
 	switch limit := min(max(s.memory.limit()/pendingShare, minimumStorePending), maximumStorePending); {

@@ -3,11 +3,14 @@ package mqtt
 import (
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/packets"
 )
 
-type clientIDReplacer = accessext.ClientIDReplacer[*Client]
+// ClientIDReplacer is a hook that can replace the client ID of a CONNECT.
+type ClientIDReplacer interface {
+	// ReplaceClientID is called before OnConnect. It returns "" to leave the ID unchanged.
+	ReplaceClientID(c *Client, pk *packets.Connect) (string, error)
+}
 
 // replaceClientID lets a hook replace the ClientID. pk keeps the original,
 // which determines whether the CONNACK names the ID [MQTT-3.2.2-16].

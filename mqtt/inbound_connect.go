@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/internal/wrongport"
 	"github.com/linnetmq/linnet/packets"
@@ -162,7 +161,7 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 	}
 	if pk.WillFlag {
 		limits := c.server.current.Load().messageLimits(c.listener)
-		will := accessext.Message{PayloadSize: uint(len(pk.Will.Payload)), QoS: pk.Will.QoS, Retain: pk.Will.Retain}
+		will := MessageSummary{PayloadSize: uint(len(pk.Will.Payload)), QoS: pk.Will.QoS, Retain: pk.Will.Retain}
 		if err := limits.check(will, "Will: "); err != nil {
 			return err
 		}

@@ -2,19 +2,26 @@ package mqtt
 
 import (
 	"slices"
+	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
+
+// Pacer is a hook that delays packets to enforce a rate. Unlike OnRead, it is called before they are handled.
+type Pacer interface {
+	// Paces reports whether a client has a rate limit.
+	Paces(c *Client) bool
+	// Admit charges the complete packets at the start of input that are within the rate. It returns their size, and
+	// how long the next one must wait. If none has to wait, it returns len(input).
+	Admit(c *Client, input []byte) (size int, wait time.Duration)
+}
 
 // Throttling. In no interval does a connection's handled input exceed its rate plus its burst, however much one read
 // returns. The rest waits, in order, in the read buffer and the network. If the connection is closed before that input
 // is handled, the loss is logged, and the messages that were read are counted as dropped.
 
-type pacer = hookext.Pacer[*Client]
-
 func (c *Client) isPaced() bool {
-	return slices.ContainsFunc(c.hooks().pacers, func(p pacer) bool { return p.Paces(c) })
+	return slices.ContainsFunc(c.hooks().pacers, func(p Pacer) bool { return p.Paces(c) })
 }
 
 // admit returns the part of the input that may be handled now, and schedules the rest.

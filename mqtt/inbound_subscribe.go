@@ -378,7 +378,7 @@ func (in *inbound) awaitStore(changes *storeChanges) error {
 
 // applyUnsubscribe removes subscriptions and returns the UNSUBACK. An error means that no UNSUBACK can be
 // sent. checker is nil unless the request is the client's own.
-func (in *inbound) applyUnsubscribe(pk *packets.Unsubscribe, checker filterChecker) (ack *packets.Unsuback, err error) {
+func (in *inbound) applyUnsubscribe(pk *packets.Unsubscribe, checker FilterChecker) (ack *packets.Unsuback, err error) {
 	c, s := in.client, in.server
 	set := c.hooks()
 	pk = set.changeUnsubscribe(c, pk)

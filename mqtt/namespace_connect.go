@@ -4,10 +4,16 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/internal/conninfo"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
+
+// Mounter is the hook that gives listeners their mount points.
+type Mounter interface {
+	// MountPoint returns a topic prefix or "", and whether ACLs see it. It must depend only
+	// on the client's listener, username and ClientID, since it is called again for stored Wills and delayed messages.
+	MountPoint(c *Client) (prefix string, visible bool, err error)
+}
 
 // TenantResolver is the hook that assigns clients to tenants. With Options.Tenants, nobody can connect without one.
 // If there are several, the last is used.
@@ -16,8 +22,6 @@ type TenantResolver interface {
 	// full names of all tenants' topics. An error, or a tenant that does not exist, rejects it.
 	ResolveTenant(c *Client) (name string, err error)
 }
-
-type mounter = hookext.Mounter[*Client]
 
 // tenantIDPrefix begins the full ClientIDs of tenants' clients.
 const tenantIDPrefix = "@"

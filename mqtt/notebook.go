@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 )
 
@@ -58,7 +57,7 @@ type NoteTx interface {
 // "$workers", "$epoch", and those that begin with "members/".
 func (s *Server) Notebook(name string) *Notebook {
 	n := s.internalNotebook(name)
-	n.readOnly = strings.HasPrefix(name, "members/") || name == hookext.EpochNotebook ||
+	n.readOnly = strings.HasPrefix(name, "members/") || name == EpochNotebook ||
 		slices.Contains([]string{delayedNotebook, exclusiveNotebook, messagesNotebook, tenantsNotebook, reservationsNotebook}, name)
 	return n
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -36,7 +35,7 @@ func (s *Server) Ready(ctx context.Context) error {
 		return ErrServerClosed
 	default:
 	}
-	switch limited, ok := s.options.Store.(hookext.LimitedStore); {
+	switch limited, ok := s.options.Store.(LimitedStore); {
 	case s.options.Store == nil:
 		return nil
 	case ok && limited.Full(): // in-memory receivers would get the messages again on each attempt

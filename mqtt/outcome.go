@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -58,7 +57,7 @@ type messageOutcome struct {
 	at         time.Time
 	collectors []outcomeCollector
 
-	ofEarlierTenant bool // see hookext.EarlierTenantProperty
+	ofEarlierTenant bool // see EarlierTenantProperty
 
 	// For the outcomeWriter.
 	source      durableDelivery // the zero value if the delivery is not in a backlog
@@ -276,7 +275,7 @@ func (o *messageOutcome) packet() (pk *packets.Publish, publisher string) {
 		{Key: OutcomeReasonProperty, Value: o.reason},
 	}
 	if o.ofEarlierTenant {
-		user = append(user, packets.UserProperty{Key: hookext.EarlierTenantProperty, Value: "true"})
+		user = append(user, packets.UserProperty{Key: EarlierTenantProperty, Value: "true"})
 	}
 	for _, u := range pk.Properties.User {
 		if u.Key != OutcomeEventProperty && u.Key != OutcomeReceiverProperty && u.Key != OutcomeReasonProperty {
@@ -397,3 +396,6 @@ func (pub *publication) addEarlierReceivers(rt *route) {
 		}
 	}
 }
+
+// EarlierTenantProperty is a User Property of an outcome whose message may be from before its topic's tenant was deleted.
+const EarlierTenantProperty = "linnet-earlier-tenant"

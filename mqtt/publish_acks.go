@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/linnetmq/linnet/internal/buffer"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -82,8 +81,8 @@ func (in *inbound) refuse(pub *publication, topic string, err error) error {
 			return err
 		}
 		a.reason = c.reasonFor(err)
-		if c.isCollector && a.reason != "" && errors.Is(err, hookext.ErrTenantLimit) {
-			a.reason = hookext.ErrTenantLimit.Error() + ": " + a.reason
+		if c.isCollector && a.reason != "" && errors.Is(err, ErrTenantLimit) {
+			a.reason = ErrTenantLimit.Error() + ": " + a.reason
 		}
 	}
 	in.acknowledge(a)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -39,7 +38,7 @@ const (
 )
 
 // exceededBy returns the first limit that m exceeds. It is separate from check so that it is inlined.
-func (l *messageLimits) exceededBy(m accessext.Message) limitKind {
+func (l *messageLimits) exceededBy(m MessageSummary) limitKind {
 	switch {
 	case m.PacketSize > l.packetSize:
 		return packetSizeLimit
@@ -54,7 +53,7 @@ func (l *messageLimits) exceededBy(m accessext.Message) limitKind {
 }
 
 // check returns the error for a message that exceeds a limit, or nil. prefix starts the error's text.
-func (l *messageLimits) check(m accessext.Message, prefix string) error {
+func (l *messageLimits) check(m MessageSummary, prefix string) error {
 	switch l.exceededBy(m) {
 	case packetSizeLimit:
 		return errPacketSize(prefix, m.PacketSize, l.packetSize)
@@ -108,7 +107,7 @@ func (p *publisher) checkCapabilities(pk *packets.Publish) error {
 	if p.limits.options != p.server.current.Load() || p.limits.client != p.client {
 		p.loadLimits()
 	}
-	m := accessext.Message{QoS: pk.QoS, Retain: pk.Retain}
+	m := MessageSummary{QoS: pk.QoS, Retain: pk.Retain}
 	if p.limits.exceededBy(m) != noLimitExceeded {
 		return p.limits.check(m, fmt.Sprintf("PUBLISH to %q: ", pk.Topic))
 	}
@@ -120,14 +119,22 @@ func (p *publisher) checkCapabilities(pk *packets.Publish) error {
 
 // refusesPayload reports whether checkPayload would fail. It is inlined, which saves a call for each message.
 func (p *publisher) refusesPayload(payload []byte) bool {
-	return p.limits.exceededBy(accessext.Message{PayloadSize: uint(len(payload))}) != noLimitExceeded
+	return p.limits.exceededBy(MessageSummary{PayloadSize: uint(len(payload))}) != noLimitExceeded
 }
 
 // checkPayload returns an error for a payload that exceeds a limit, and counts its message. The limits have been loaded.
 func (p *publisher) checkPayload(payload []byte) error {
-	err := p.limits.check(accessext.Message{PayloadSize: uint(len(payload))}, "")
+	err := p.limits.check(MessageSummary{PayloadSize: uint(len(payload))}, "")
 	if err != nil {
 		p.traffic.unchecked++
 	}
 	return err
+}
+
+// MessageSummary describes a message as far as the limits concern it. A field with its zero value exceeds no limit.
+// With more than four fields, the compiler would no longer keep a MessageSummary in registers.
+type MessageSummary struct {
+	PacketSize, PayloadSize uint // in bytes
+	QoS                     byte
+	Retain                  bool
 }

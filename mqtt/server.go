@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/workerpool"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
@@ -32,7 +31,7 @@ type Server struct {
 	unauthenticatedLog *limitedLog // for connections that close without a session
 
 	reserved atomic.Pointer[map[string]error] // by first level, see ReserveTopics
-	commands atomic.Pointer[commandEndpoint]  // nil without a commandRunner
+	commands atomic.Pointer[commandEndpoint]  // nil without a CommandRunner
 	clock    clock.Clock
 	started  time.Time
 
@@ -122,8 +121,6 @@ type Server struct {
 
 	inlineMu   sync.Mutex
 	inlineSubs map[inlineKey]*inlineSubscription
-
-	dryRuns
 }
 
 type serverState int
@@ -157,7 +154,6 @@ func New(opts *Options) *Server {
 		inlineSubs: make(map[inlineKey]*inlineSubscription),
 		goroutines: workerpool.New(),
 	}
-	s.dryRuns = accessext.Hold[accessext.DryRunner[*Client]](dryRunner{s})
 	s.hooks.Store(new(hookSet))
 	s.refusedHooks = make(map[string]error)
 	s.options, s.invalid = opts.withDefaults()
@@ -196,7 +192,7 @@ func New(opts *Options) *Server {
 func (s *Server) adoptOptions() {
 	hooks := s.options.Hooks
 	if s.options.CheckACLOnDelivery {
-		hooks = append([]any{accessext.CheckEachDelivery{}}, hooks...)
+		hooks = append([]any{CheckEachDelivery{}}, hooks...)
 	}
 	s.pendingListeners = slices.Clone(s.options.Listeners)
 	s.options.Hooks, s.options.Listeners = nil, nil

@@ -8,7 +8,8 @@ import (
 	"net"
 	"slices"
 
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/internal/errinfo"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // Listener accepts connections for a Server. Implementations need not import this package, and those in
@@ -45,11 +46,11 @@ func (s *Server) AddListener(l Listener) error {
 	if err := s.reserveListenerID(l.ID()); err != nil {
 		return err
 	}
-	if asker, asks := l.(hookext.PortAdvisor); asks {
+	if asker, asks := l.(PortAdvisor); asks {
 		asker.KnowPorts(func(protocol string) string { return s.siblingPort(l, protocol) })
 	}
 	err := l.Listen(s.log)
-	if _, named := errors.AsType[*hookext.ListenerError](err); err != nil && !named {
+	if _, named := errors.AsType[*errinfo.ListenerError](err); err != nil && !named {
 		err = fmt.Errorf("listener %q: %w", l.ID(), err)
 	}
 	if closed := s.finishBind(l, err); closed != nil {
@@ -104,8 +105,6 @@ func (s *Server) finishBind(l Listener, failed error) error {
 	return nil
 }
 
-var errListenerRemoved = hookext.ErrListenerRemoved
-
 // RemoveListener closes the listener with an ID, if there is one, and disconnects its clients with Reason Code 0x98. Their
 // Will Messages are published, and their durable sessions remain. It waits until the listener has stopped or ctx ends;
 // the listener is removed in either case.
@@ -122,7 +121,7 @@ func (s *Server) RemoveListener(ctx context.Context, id string) error {
 	clients := slices.DeleteFunc(s.connections(), func(c *Client) bool { return c.listener != id })
 	err := l.Close(ctx)
 	for i, c := range clients {
-		c.stop(errListenerRemoved)
+		c.stop(ErrListenerRemoved)
 		yieldWhileStopping(i)
 	}
 	s.log.Info("listener removed", "listener", id, "address", l.Address(), "clients", len(clients))
@@ -214,3 +213,11 @@ func (s *Server) serveListener(l Listener) {
 		}
 	})
 }
+
+// PortAdvisor is a listener that can tell a client with the wrong protocol which port to use.
+type PortAdvisor interface {
+	KnowPorts(port func(protocol string) string)
+}
+
+// ErrListenerRemoved is why the clients of a removed listener are disconnected.
+var ErrListenerRemoved error = &packets.Error{Code: packets.ErrAdministrativeAction, Detail: "the listener was removed"}

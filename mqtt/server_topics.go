@@ -38,7 +38,7 @@ func (s *Server) ReserveTopics(firstLevel, reason string) {
 	s.reserved.Store(&next)
 }
 
-// refuseReserved returns the error for a topic that ReserveTopics or a commandRunner has reserved, otherwise nil.
+// refuseReserved returns the error for a topic that ReserveTopics or a CommandRunner has reserved, otherwise nil.
 func (s *Server) refuseReserved(topic string) error {
 	if topic == "" || topic[0] != '$' {
 		return nil

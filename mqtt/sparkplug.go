@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -14,9 +13,9 @@ import (
 // later. The server does not decode payloads, but it gives Sparkplug messages timestamps that are
 // in order across connections, and reports them to the hook that records the births.
 
-// birthRecording is the server's side of a hookext.BirthRecorder.
+// birthRecording is the server's side of a BirthRecorder.
 type birthRecording struct {
-	recorder hookext.BirthRecorder
+	recorder BirthRecorder
 
 	mu            sync.Mutex // a leaf
 	lastTimestamp time.Time  // of the last Sparkplug message
@@ -27,14 +26,14 @@ const sparkplugNamespace = "spBv1.0/"
 // birthFilters match the topics of birth certificates.
 var birthFilters = [...]string{sparkplugNamespace + "+/NBIRTH/+", sparkplugNamespace + "+/DBIRTH/+/+"}
 
-// attachBirthRecorder starts reporting to a hook if it is a hookext.BirthRecorder.
+// attachBirthRecorder starts reporting to a hook if it is a BirthRecorder.
 func (s *Server) attachBirthRecorder(hook any) {
-	if recorder, ok := hook.(hookext.BirthRecorder); ok {
+	if recorder, ok := hook.(BirthRecorder); ok {
 		s.births.CompareAndSwap(nil, &birthRecording{recorder: recorder})
 	}
 }
 
-// isSparkplug reports whether a publication is in the Sparkplug namespace and there is a hookext.BirthRecorder.
+// isSparkplug reports whether a publication is in the Sparkplug namespace and there is a BirthRecorder.
 func (pub *publication) isSparkplug() bool {
 	s := pub.router.server
 	return (strings.HasPrefix(pub.topic, sparkplugNamespace) || s.tenants != nil && tenantSparkplug(pub.topic) != "") && s.births.Load() != nil
@@ -63,7 +62,7 @@ func (s *Server) isRecordedBirth(topic string) bool {
 }
 
 // report fills in the remaining fields of an arrival and passes it to the recorder.
-func (pub *publication) report(a hookext.SparkplugArrival) {
+func (pub *publication) report(a SparkplugArrival) {
 	a.Topic = pub.topic
 	a.Payload = pub.payload
 	pub.router.server.births.Load().recorder.RecordSparkplug(a)
@@ -75,9 +74,9 @@ func (pub *publication) recordBirth() {
 	if !s.isRecordedBirth(pub.topic) {
 		return
 	}
-	pub.report(hookext.SparkplugArrival{At: r.sparkplugTimestamp()})
+	pub.report(SparkplugArrival{At: r.sparkplugTimestamp()})
 	if s.histories.enabled.Load() {
-		pub.report(hookext.SparkplugArrival{At: s.histories.Tick().Wall(), InHistory: true})
+		pub.report(SparkplugArrival{At: s.histories.Tick().Wall(), InHistory: true})
 	}
 	if pub.sentQoS > 0 && s.options.Store != nil {
 		r.begin() // commits are ordered, so the acknowledgement waits for the recorder's commit too
@@ -88,7 +87,7 @@ func (pub *publication) recordBirth() {
 func (pub *publication) recordCollected() time.Time {
 	at := pub.router.sparkplugTimestamp()
 	if !pub.router.server.isRecordedBirth(pub.topic) {
-		pub.report(hookext.SparkplugArrival{At: at})
+		pub.report(SparkplugArrival{At: at})
 	}
 	return at
 }
@@ -96,7 +95,7 @@ func (pub *publication) recordCollected() time.Time {
 // recordAppended reports a Sparkplug publication that a history has stored, unless recordBirth has done so.
 func (pub *publication) recordAppended(published seqTime) {
 	if !pub.router.server.isRecordedBirth(pub.topic) {
-		pub.report(hookext.SparkplugArrival{At: published.Wall(), InHistory: true})
+		pub.report(SparkplugArrival{At: published.Wall(), InHistory: true})
 	}
 }
 
@@ -112,4 +111,20 @@ func (r *router) sparkplugTimestamp() time.Time {
 	}
 	r.lastTimestamp = rec.lastTimestamp
 	return rec.lastTimestamp
+}
+
+// BirthRecorder is the hook that records Sparkplug births.
+type BirthRecorder interface {
+	// RecordSparkplug is called with each birth before it is routed, and with each other Sparkplug message that
+	// a collector or a history gets. It must not block.
+	RecordSparkplug(SparkplugArrival)
+}
+
+// SparkplugArrival is a Sparkplug message that the broker has accepted.
+type SparkplugArrival struct {
+	Topic   string
+	Payload []byte // not kept
+	At      time.Time
+	// InHistory is true if At comes from the clock of the message histories.
+	InHistory bool
 }

@@ -3,7 +3,6 @@ package mqtt
 import (
 	"fmt"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -82,7 +81,7 @@ func (c *Client) durability() Durability {
 // effectiveDurability returns d, lowered to DurabilityOS if the store cannot guarantee more, such as a
 // database server that does not sync its writes.
 func (o *Options) effectiveDurability(d Durability) Durability {
-	store, ok := o.Store.(hookext.SyncReporter)
+	store, ok := o.Store.(SyncReporter)
 	if d == DurabilityFsync && ok && !store.Synced() {
 		return DurabilityOS
 	}

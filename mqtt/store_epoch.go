@@ -2,12 +2,12 @@ package mqtt
 
 import (
 	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
@@ -56,13 +56,13 @@ func splitQueuedSeq(seq uint64) (epoch uint64, queuedAt time.Time) {
 
 // loadEpoch continues the stored epoch, or begins a new one.
 func (s *Server) loadEpoch() error {
-	value, err := s.internalNotebook(hookext.EpochNotebook).Get(epochKey)
+	value, err := s.internalNotebook(EpochNotebook).Get(epochKey)
 	id, _ := binary.Uvarint(value)
 	s.epoch.stored.Store(id)
-	if err == nil && hookext.HasMarker(s.options.Store) {
+	if err == nil && s.hasMarker() {
 		id = epochWithdrawn
 		if s.awaitEpochWithdrawal() {
-			_ = hookext.SetMarker(s.options.Store, false) // if it stays, the next server begins a new epoch too
+			_ = s.setMarker(false) // if it stays, the next server begins a new epoch too
 		}
 	}
 	if id == epochWithdrawn {
@@ -114,7 +114,7 @@ func (s *Server) endEpoch() bool {
 	if s.epoch.marked.Load() || s.awaitEpochWithdrawal() {
 		return true
 	}
-	if err := hookext.SetMarker(s.options.Store, true); err != nil {
+	if err := s.setMarker(true); err != nil {
 		return false
 	}
 	s.epoch.marked.Store(true)
@@ -147,7 +147,7 @@ func (s *Server) writeEpoch(value uint64, level StoreLevel) {
 	if value != epochWithdrawn {
 		note.Value = binary.AppendUvarint(nil, value)
 	}
-	notes.PutNote(hookext.EpochNotebook, note)
+	notes.PutNote(EpochNotebook, note)
 	if value != s.epoch.last {
 		s.epoch.last = value
 		s.epoch.changes++
@@ -159,4 +159,20 @@ func (s *Server) writeEpoch(value uint64, level StoreLevel) {
 			s.epoch.stored.CompareAndSwap(pending, value) // unless a different write has followed
 		}
 	})
+}
+
+// EpochNotebook is the notebook in which a server confirms that its store knows which queued messages may have been sent.
+// A restore deletes it.
+const EpochNotebook = "$epoch"
+
+func (s *Server) hasMarker() bool {
+	store, ok := s.options.Store.(MarkerStore)
+	return ok && store.HasMarker()
+}
+
+func (s *Server) setMarker(set bool) error {
+	if store, ok := s.options.Store.(MarkerStore); ok {
+		return store.SetMarker(set)
+	}
+	return errors.ErrUnsupported
 }

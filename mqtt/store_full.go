@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -70,6 +69,6 @@ func (r *storeRepair) stillFull() bool {
 
 // storeRefuses reports whether the store is full or down.
 func (s *Server) storeRefuses() bool {
-	limited, ok := s.options.Store.(hookext.LimitedStore)
+	limited, ok := s.options.Store.(LimitedStore)
 	return (ok && limited.Full()) || s.repair.down.Load()
 }

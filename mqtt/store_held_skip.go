@@ -3,8 +3,6 @@ package mqtt
 import (
 	"slices"
 	"time"
-
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // If the only durable receiver of a held message has acknowledged it, the message would be written only to be deleted.
@@ -115,7 +113,7 @@ func (h *heldCommits) skip(i int, d durableDelivery) {
 	}
 	s.backlog.finishCommit(d.seq)
 	e := &h.list[i]
-	tx, ok := e.tx.(hookext.SettledReporter[StoreLevel])
+	tx, ok := e.tx.(SettledReporter)
 	e.settled = ok && tx.StoreIsSettled(e.level)
 	e.tx.Dequeue(s.backlog.sessionID, d.seq) // for a store that counts both
 	e.tx.Discard()

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -28,8 +27,6 @@ import (
 
 // Tenant is a group of clients with their own topics, ClientIDs and quotas. See [Server.Tenants].
 type Tenant struct {
-	pacedPublishes
-
 	name  string
 	id    string
 	ns    Namespace
@@ -50,9 +47,6 @@ type Tenant struct {
 	sessions map[*session]struct{}
 	rates    tenantRates
 }
-
-// pacedPublishes lets Tenant embed publishWait as an unexported field, for accessext.Of.
-type pacedPublishes = accessext.Holder[accessext.PublishWait]
 
 // tenantRecord is the stored form of a tenant.
 type tenantRecord struct {
@@ -172,8 +166,8 @@ func (t *Tenant) Info() TenantInfo {
 // Publish is [Server.PublishExternal] for a message from the tenant: it has local names, and the quotas apply.
 func (t *Tenant) Publish(pk *packets.Publish) error { return t.publish(pk, false) }
 
-// publishWait implements accessext.PublishWait.
-func (t *Tenant) publishWait(ctx context.Context, pk *packets.Publish) error {
+// PublishWait is like Publish, but waits for the tenant's rates instead of failing, until ctx ends.
+func (t *Tenant) PublishWait(ctx context.Context, pk *packets.Publish) error {
 	const pause = 100 * time.Millisecond // much shorter than a burst, so that all of the rate is used
 	s := t.ns.server
 	for t.checkActive() == nil {

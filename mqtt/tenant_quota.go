@@ -7,12 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
 
 // The tenant of a message's topic decides which limits apply to storing and queuing the message, whoever publishes it. A
-// rejection by such a limit matches hookext.ErrTenantLimit, so that rules continue with other tenants.
+// rejection by such a limit matches ErrTenantLimit, so that rules continue with other tenants.
 
 // TenantQuota limits what a tenant uses. In each field, 0 selects the default from
 // [Tenants.SetDefaultQuota], and -1 means unlimited. What exceeds a quota is rejected with Reason Code 0x97.
@@ -82,7 +81,7 @@ func (q TenantQuota) withDefaults(defaults TenantQuota) TenantQuota {
 // tenantLimitError marks a rejection by any limit of the topic's tenant.
 type tenantLimitError struct{ error }
 
-func (e *tenantLimitError) Unwrap() []error { return []error{e.error, hookext.ErrTenantLimit} }
+func (e *tenantLimitError) Unwrap() []error { return []error{e.error, ErrTenantLimit} }
 
 // markLimit marks an error as a rejection by a limit of t, unless t is nil.
 func (t *Tenant) markLimit(err error) error {
@@ -331,3 +330,7 @@ func (t *Tenant) checkDelayed(from *Client, pk *packets.Publish) error {
 	}
 	return nil
 }
+
+// ErrTenantLimit matches the rejection of a message by a limit of its topic's tenant. A rule must not wait for such a
+// limit, because the other tenants would wait too. For a collector, the Reason String begins with this error's text.
+var ErrTenantLimit = errors.New("a limit of the tenant is reached")

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/publishermark"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
@@ -35,8 +33,6 @@ var (
 // Tenants holds the tenants of a server, in its Store if it has one. Stored tenants are loaded by Serve, or by the
 // first access before that.
 type Tenants struct {
-	deletionChecks
-
 	server   *Server
 	notebook *Notebook
 
@@ -45,18 +41,15 @@ type Tenants struct {
 	deleting    sync.Mutex // held by Delete; taken before changing
 
 	several  atomic.Bool // there is more than one tenant
-	reserver atomic.Pointer[accessext.TopicReserver]
+	reserver atomic.Pointer[TopicReserver]
 
 	mu        sync.RWMutex // a leaf
 	byName    map[string]*Tenant
-	deletedAt map[string]time.Time // by name; see deletedSince
+	deletedAt map[string]time.Time // by name; see DeletedSince
 	defaults  TenantQuota
 	resources []*TenantResource // replaced, never changed
 	started   bool              // Serve has loaded the tenants
 }
-
-// deletionChecks lets Tenants embed deletedSince as an unexported field, for accessext.Of.
-type deletionChecks = accessext.Holder[accessext.DeletedSince]
 
 // Tenants returns the server's tenants, or nil without Options.Tenants.
 func (s *Server) Tenants() *Tenants { return s.tenants }
@@ -65,12 +58,10 @@ func newTenants(s *Server) *Tenants {
 	if !s.options.Tenants {
 		return nil
 	}
-	ts := &Tenants{
+	return &Tenants{
 		server: s, notebook: s.internalNotebook(tenantsNotebook), resources: s.tenantResources(),
 		byName: make(map[string]*Tenant), deletedAt: make(map[string]time.Time),
 	}
-	ts.deletionChecks = accessext.Hold[accessext.DeletedSince](ts.deletedSince)
-	return ts
 }
 
 // load reads the stored tenants; ts may be nil.
@@ -94,7 +85,7 @@ func (ts *Tenants) load() (damaged error) {
 
 // loadDeletions reads the deletions that the binary has recorded.
 func (ts *Tenants) loadDeletions() error {
-	return ts.server.internalNotebook(hookext.DeletedTenantsNotebook).Range("", "", func(name string, value []byte) bool {
+	return ts.server.internalNotebook(DeletedTenantsNotebook).Range("", "", func(name string, value []byte) bool {
 		var record struct {
 			At time.Time `json:"at"`
 		}
@@ -107,8 +98,10 @@ func (ts *Tenants) loadDeletions() error {
 	})
 }
 
-// deletedSince implements accessext.DeletedSince. Only the binary remembers the names of deleted tenants across a restart.
-func (ts *Tenants) deletedSince(topic string, at time.Time) bool {
+// DeletedSince reports whether data from the time at must not be published to a full topic, because the topic's tenant
+// is deleted or newer than the data. A zero time means that the age is unknown.
+// Only the binary remembers the names of deleted tenants across a restart.
+func (ts *Tenants) DeletedSince(topic string, at time.Time) bool {
 	ts.server.loadOrLog()
 	name := usage.Level(topic)
 	ts.mu.RLock()
@@ -152,7 +145,6 @@ func (ts *Tenants) apply(name string, record tenantRecord) *Tenant {
 	if t == nil {
 		t = &Tenant{name: strings.Clone(name), id: tenantID(name, record.CreatedAt), sessions: make(map[*session]struct{})}
 		t.ns = Namespace{server: ts.server, tenant: t, prefix: name + "/"}
-		t.pacedPublishes = accessext.Hold[accessext.PublishWait](t.publishWait)
 		ts.byName[t.name] = t
 		ts.several.Store(len(ts.byName) > 1)
 	}
@@ -185,7 +177,7 @@ func (ts *Tenants) find(name string) *Tenant {
 func (t *Tenant) competes() bool { return t != nil && t.ns.server.tenants.several.Load() }
 
 func (s *Server) attachTopicReserver(hook any) {
-	if h, ok := hook.(accessext.TopicReserver); ok && s.tenants != nil {
+	if h, ok := hook.(TopicReserver); ok && s.tenants != nil {
 		s.tenants.reserver.Store(&h)
 	}
 }
@@ -368,4 +360,14 @@ func (ts *Tenants) remove(ctx context.Context, name string) error {
 	ts.deletedAt[strings.Clone(name)] = ts.server.clock.WallNow().Round(0) //arch:ok compared with stored dates
 	ts.several.Store(len(ts.byName) > 1)
 	return nil
+}
+
+// DeletedTenantsNotebook is where the binary records, by name, when a tenant was last deleted. Each record is JSON with
+// the field "at", in whole seconds.
+const DeletedTenantsNotebook = "deleted-tenants"
+
+// TopicReserver is a hook that closes some topics to all tenants.
+type TopicReserver interface {
+	// IsReserved reports whether tenants may not publish to a local topic.
+	IsReserved(topic string) bool
 }

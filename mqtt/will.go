@@ -156,8 +156,8 @@ func (c *Client) isWillForDeletedTenant(will *packets.Will) bool {
 		return false
 	}
 	topic := c.server.Prefixes().ParseName(will.Topic).Topic
-	wasEverDeleted := tenants.deletedSince(topic, time.Time{})
-	return wasEverDeleted && tenants.deletedSince(topic, c.connectedAt)
+	wasEverDeleted := tenants.DeletedSince(topic, time.Time{})
+	return wasEverDeleted && tenants.DeletedSince(topic, c.connectedAt)
 }
 
 func (s *Server) runWill(c *Client, will *packets.Will) {

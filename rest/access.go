@@ -7,7 +7,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -19,6 +18,9 @@ type AccessQuestion struct {
 	Username string `query:"username" maxLength:"65535"`
 	Remote   string `query:"remote" maxLength:"100" doc:"The client's IP address, with or without a port." example:"192.0.2.7"`
 	Listener string `query:"listener" maxLength:"1000" doc:"The listener ID. Default: the first client listener."`
+
+	// FullClientID has the tenant's prefix, which ClientID lacks. It may be empty if the two are the same.
+	FullClientID string
 }
 
 // AccessAnswer is the ACL's decision on an AccessQuestion.
@@ -47,7 +49,7 @@ func (explain explainer) withFullNames(server *mqtt.Server) explainer {
 		return nil
 	}
 	return func(ctx context.Context, q AccessQuestion) (AccessAnswer, error) {
-		ctx = accessext.WithFullID(ctx, q.ClientID)
+		q.FullClientID = q.ClientID
 		hidden, denial := "", AccessAnswer{Decision: mqtt.Deny.String()}
 		if cl, ok := server.Client(q.ClientID); ok && cl.Namespace() != nil {
 			hidden, q.ClientID = cl.Namespace().HiddenPrefix(), cl.LocalID()
@@ -77,7 +79,8 @@ func (explain explainer) rule(fullID string, q AccessQuestion) string {
 	if explain == nil {
 		return ""
 	}
-	a, _ := explain(accessext.WithFullID(context.Background(), fullID), q) // an error leaves it empty
+	q.FullClientID = fullID
+	a, _ := explain(context.Background(), q) // an error leaves it empty
 	return a.Rule
 }
 

@@ -22,7 +22,7 @@ func TestExplainAccess(t *testing.T) {
 	if got.Decision != "deny" || got.Rule != "no rule fits" || got.Steps == nil {
 		t.Errorf("%+v", got)
 	}
-	if request != (AccessQuestion{"subscribe", "a/#", "c", "u", "::1", "l"}) {
+	if request != (AccessQuestion{"subscribe", "a/#", "c", "u", "::1", "l", "c"}) {
 		t.Errorf("asked %+v", request)
 	}
 	for path, status := range map[string]int{

@@ -7,7 +7,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
@@ -23,7 +22,7 @@ type Payloads interface {
 
 // preview decodes a payload as of its time, if that is known.
 func preview(by Payloads, p *encodedPayload) (used string, json []byte, err error) {
-	if timed, ok := by.(hookext.TimedPayloads); ok && !p.At.IsZero() {
+	if timed, ok := by.(TimedPayloads); ok && !p.At.IsZero() {
 		return timed.PreviewAt(p.At, p.FromHistory, p.Format, p.Topic, p.ContentType, p.PayloadBase64)
 	}
 	return by.Preview(p.Format, p.Topic, p.ContentType, p.PayloadBase64)
@@ -104,4 +103,13 @@ func decode(by Payloads, list []encodedPayload) []decodedPayload {
 		}
 	}
 	return all
+}
+
+// TimedPayloads are Payloads that know which Sparkplug birth certificate preceded a message.
+type TimedPayloads interface {
+	// PreviewAt is like Preview, for a message that the broker received at the given time, or that has this
+	// timestamp in a history.
+	PreviewAt(at time.Time, inHistory bool, format, topic, contentType string, payload []byte) (used string, json []byte, err error)
+	// DecodeTime returns the time to give to PreviewAt for a message that is published now, zero if it makes no difference.
+	DecodeTime(topic string) time.Time
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
@@ -248,7 +247,7 @@ func (api *retainedAPI) importRetained(a huma.API, ctx huma.Context) {
 				err = logPanic(api.log, r, p)
 			}
 		}()
-		return viewOf(ctx.Context()).publish(api.server, pk, func(t *mqtt.Tenant, pk *packets.Publish) error { return accessext.Of(t)(ctx.Context(), pk) })
+		return viewOf(ctx.Context()).publish(api.server, pk, func(t *mqtt.Tenant, pk *packets.Publish) error { return t.PublishWait(ctx.Context(), pk) })
 	})
 	n := 1
 	for ; !x.failed() && lines.Scan(); n++ {

@@ -17,7 +17,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -339,7 +338,7 @@ func (w *eventWriter) cut(reason string) {
 
 // decodeTime returns receivedView.DecodeAt for a message that is published now.
 func (api *streamAPI) decodeTime(topic string) time.Time {
-	if timed, ok := api.payloads.(hookext.TimedPayloads); ok {
+	if timed, ok := api.payloads.(TimedPayloads); ok {
 		return timed.DecodeTime(topic)
 	}
 	return time.Time{}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/syserr"
 )
@@ -36,8 +35,6 @@ type UserFile interface {
 	// Delete removes a user and closes the user's connections; found is false if there is no such user.
 	Delete(username string) (found bool, err error)
 }
-
-type userFinder = accessext.UserFinder[*User]
 
 type userList struct {
 	Users []User `json:"users" nullable:"false"`
@@ -154,7 +151,7 @@ func (api *userAPI) users() ([]User, error) {
 
 // user returns the user with the given name, or nil.
 func (api *userAPI) user(name string) (*User, error) {
-	if finder, ok := api.userFile.(userFinder); ok {
+	if finder, ok := api.userFile.(UserFinder); ok {
 		found, err := finder.Find(name)
 		return found, problemOf(err)
 	}
@@ -229,4 +226,9 @@ func (api *userAPI) deleteUser(ctx context.Context, in *UserInput) (*restext.War
 		return nil, huma.Error404NotFound(noSuchUser)
 	}
 	return api.changed(in.Username, problemOfUserChange(err))
+}
+
+// UserFinder is a UserFile that can return one user, or nil, without listing all of them.
+type UserFinder interface {
+	Find(username string) (*User, error)
 }

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/internal/format"
@@ -10,7 +9,7 @@ import (
 
 // checkLimits asks the server whether the message is within its limits, and those of the publisher's listener.
 func (d *diagnosis) checkLimits() {
-	dryRun := accessext.Of(d.server)
+	dryRun := d.server.DryRun()
 	// The QoS limit does not apply to every publisher, and MQTT 3.1.1 has the smaller packets.
 	anyPublisher := d.message(packets.V311, d.in.Topic)
 	anyPublisher.QoS = 0
@@ -38,7 +37,7 @@ func (d *diagnosis) checkLimits() {
 
 // publisherClient returns the publisher's connection, or a client like its last one. It returns nil if the publisher is
 // unknown.
-func (d *diagnosis) publisherClient(dryRun accessext.DryRunner[*mqtt.Client]) (*mqtt.Client, packets.Version) {
+func (d *diagnosis) publisherClient(dryRun mqtt.DryRunner) (*mqtt.Client, packets.Version) {
 	clientID := d.in.Publisher
 	if clientID == "" {
 		return nil, 0
@@ -58,7 +57,7 @@ func (d *diagnosis) publisherClient(dryRun accessext.DryRunner[*mqtt.Client]) (*
 }
 
 // message describes the smallest PUBLISH that can carry the message.
-func (d *diagnosis) message(version packets.Version, topic string) accessext.Message {
+func (d *diagnosis) message(version packets.Version, topic string) mqtt.MessageSummary {
 	packetSize := max(d.in.Size, publishSize(version, d.in.QoS, len(topic), d.in.Size)) // the sum may overflow
-	return accessext.Message{PacketSize: uint(packetSize), PayloadSize: uint(d.in.Size), QoS: d.in.QoS}
+	return mqtt.MessageSummary{PacketSize: uint(packetSize), PayloadSize: uint(d.in.Size), QoS: d.in.QoS}
 }

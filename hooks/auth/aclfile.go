@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/internal/topictemplate"
@@ -36,13 +35,14 @@ import (
 // The file may also be a Mosquitto acl_file, recognized by its first non-comment line, or an EMQX acl.conf.
 // The rules then have the same meaning as in that broker.
 type ACLFile struct {
-	filter
+	// Filter, if set, decides which content is in effect whenever the file has been read. Set it before the file is
+	// shared between goroutines.
+	Filter filewatch.Filter
+
 	path  string
 	rules atomic.Pointer[aclRules]
 	state *fileState // nil if not read from a file
 }
-
-type filter = accessext.Holder[*filewatch.Filter]
 
 // aclRules holds the rules of one file.
 type aclRules struct {
@@ -58,7 +58,6 @@ func newACLRules(all []*aclRule) *aclRules {
 // OpenACLFile reads an ACL file. An error names the line.
 func OpenACLFile(path string) (*ACLFile, error) {
 	f := &ACLFile{path: path, state: newFileState(path)}
-	f.filter = accessext.Hold(new(filewatch.Filter))
 	return f, readFirst(f)
 }
 
@@ -82,7 +81,7 @@ func (f *ACLFile) Prepare() (apply func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read ACL file: %w", err)
 	}
-	text, err = accessext.Of(f).Apply(text, func(text []byte) error { _, err := parseACL(f.path, text); return err })
+	text, err = f.Filter.Apply(text, func(text []byte) error { _, err := parseACL(f.path, text); return err })
 	sum := sha256.Sum256(text)
 	if err != nil || f.state.isApplied(sum) {
 		return nil, err
@@ -108,7 +107,7 @@ func (f *ACLFile) Authorize(_ context.Context, r *Request) (Verdict, error) {
 	return v, nil
 }
 
-var _ accessext.Warner = (*ACLFile)(nil)
+var _ Warner = (*ACLFile)(nil)
 
 // Warnings lists the lines that may not do what their author intended.
 func (f *ACLFile) Warnings() (all []string) {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/topictemplate"
 )
 
@@ -56,7 +55,7 @@ func (e *emqxRule) literalWarning() string {
 	return ""
 }
 
-var _ accessext.Warner = (*LedgerSource)(nil)
+var _ Warner = (*LedgerSource)(nil)
 
 // Warnings lists the rules that may not do what was intended.
 func (s *LedgerSource) Warnings() (all []string) {

@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -79,7 +77,6 @@ type Options struct {
 // Hook authenticates clients and authorizes their requests, using the sources in its Options. Create it with
 // New.
 type Hook struct {
-	reloadHolder
 	versions *versions
 	retired  atomic.Bool // a successor has replaced it
 
@@ -98,10 +95,10 @@ type Hook struct {
 }
 
 var (
-	_ hookext.Attacher[*mqtt.Server] = (*Hook)(nil)
-	_ hookext.Stopper                = (*Hook)(nil)
-	_ hookext.Initializer            = (*Hook)(nil)
-	_ hookext.Identifier             = (*Hook)(nil)
+	_ mqtt.Attacher    = (*Hook)(nil)
+	_ mqtt.Stopper     = (*Hook)(nil)
+	_ mqtt.Initializer = (*Hook)(nil)
+	_ mqtt.Identifier  = (*Hook)(nil)
 )
 
 // ID returns the hook's ID.
@@ -147,7 +144,7 @@ func (h *Hook) Init(config any) error {
 
 // configure builds the chain, without starting anything.
 func (h *Hook) configure(options *Options) error {
-	h.options, h.reloadHolder = *options, accessext.Hold[hookReloader](reloader{h})
+	h.options = *options
 	if h.options.Timeout == 0 {
 		h.options.Timeout = 10 * time.Second
 	}
@@ -200,7 +197,7 @@ func (h *Hook) Attach(s *mqtt.Server) {
 		parts = append(parts, source)
 	}
 	for _, part := range parts {
-		if a, ok := part.(hookext.Attacher[*mqtt.Server]); ok {
+		if a, ok := part.(mqtt.Attacher); ok {
 			a.Attach(s)
 		}
 	}
@@ -211,7 +208,7 @@ func (h *Hook) Stop() error {
 	h.stopWatching()
 	var wrong []error
 	for _, source := range h.chain.sources {
-		if s, ok := source.(hookext.Stopper); ok {
+		if s, ok := source.(mqtt.Stopper); ok {
 			wrong = append(wrong, s.Stop())
 		}
 	}
@@ -225,7 +222,7 @@ func (h *Hook) warnOfRules() {
 		if l, ok := source.(*LedgerSource); ok && l.lacksRules() {
 			h.log.Warn("ledger has no ACL rules left and denies everything", "source", l.Name(), "cure", `add ACL rules; the line "acl: [{}]" allows everything for all clients`)
 		}
-		if w, ok := source.(accessext.Warner); ok {
+		if w, ok := source.(Warner); ok {
 			for _, warning := range w.Warnings() {
 				h.log.Warn("ACL rule may not work as intended", "rule", warning)
 			}
@@ -425,3 +422,6 @@ var (
 	_ mqtt.ACLChecker           = (*Hook)(nil)
 	_ mqtt.OnReadmit            = (*Hook)(nil)
 )
+
+// Warner is an ACL source that lists its rules that may not work as intended.
+type Warner interface{ Warnings() []string }

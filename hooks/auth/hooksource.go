@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -20,7 +18,7 @@ func FromHook(name string, hook any) (Source, error) {
 	switch h := hook.(type) {
 	case mqtt.ConnectAuthenticator:
 		s.authenticate = h.OnConnectAuthenticate
-	case accessext.BoolAuthenticator[*mqtt.Client]:
+	case mqtt.BoolAuthenticator:
 		s.authenticate = func(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
 			return allowIf(h.OnConnectAuthenticate(cl, pk)), nil
 		}
@@ -28,7 +26,7 @@ func FromHook(name string, hook any) (Source, error) {
 	switch h := hook.(type) {
 	case mqtt.ACLChecker:
 		s.authorize = h.OnACLCheck
-	case accessext.BoolACLChecker[*mqtt.Client]:
+	case mqtt.BoolACLChecker:
 		s.authorize = func(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
 			return allowIf(h.OnACLCheck(cl, topic, write)), nil
 		}
@@ -77,12 +75,12 @@ func (s authSource) Authenticate(_ context.Context, r *Request) (mqtt.Decision, 
 }
 
 var (
-	_ hookext.Attacher[*mqtt.Server] = authSource{}
-	_ hookext.Attacher[*mqtt.Server] = aclSource{}
-	_ hookext.Attacher[*mqtt.Server] = (*bothSource)(nil)
-	_ hookext.Stopper                = authSource{}
-	_ hookext.Stopper                = aclSource{}
-	_ hookext.Stopper                = (*bothSource)(nil)
+	_ mqtt.Attacher = authSource{}
+	_ mqtt.Attacher = aclSource{}
+	_ mqtt.Attacher = (*bothSource)(nil)
+	_ mqtt.Stopper  = authSource{}
+	_ mqtt.Stopper  = aclSource{}
+	_ mqtt.Stopper  = (*bothSource)(nil)
 )
 
 // Attach passes the server to the hook.
@@ -113,13 +111,13 @@ func (s aclSource) Attach(server *mqtt.Server) { s.h.attach(server) }
 func (s aclSource) Stop() error { return s.h.stop() }
 
 func (h *hookSource) attach(server *mqtt.Server) {
-	if a, ok := h.hook.(hookext.Attacher[*mqtt.Server]); ok {
+	if a, ok := h.hook.(mqtt.Attacher); ok {
 		a.Attach(server)
 	}
 }
 
 func (h *hookSource) stop() error {
-	if s, ok := h.hook.(hookext.Stopper); ok {
+	if s, ok := h.hook.(mqtt.Stopper); ok {
 		return s.Stop()
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -62,7 +61,7 @@ func (p *passwords) CheckUser(_ context.Context, r *Request) (bool, error) {
 
 // Authorize refuses publishing by read-only users.
 func (p *passwords) Authorize(_ context.Context, r *Request) (Verdict, error) {
-	list, ok := p.users.(accessext.ReadOnlyUsers)
+	list, ok := p.users.(ReadOnlyUsers)
 	return OfReader(p.Name(), r.Action, ok && list.ReadOnly(r.Username)), nil
 }
 
@@ -76,7 +75,7 @@ func OfReader(list string, action Action, reader bool) Verdict {
 
 // Prepare reloads the list. A list that reloads itself takes effect immediately.
 func (p *passwords) Prepare() (apply func(), err error) {
-	if list, ok := p.users.(accessext.Reloader); ok {
+	if list, ok := p.users.(UserReloader); ok {
 		if err := list.Reload(); err != nil {
 			return nil, fmt.Errorf("reload %s: %w", p.Name(), err)
 		}
@@ -106,3 +105,9 @@ var (
 	_ Reloader      = (*passwords)(nil)
 	_ Foreteller    = (*passwords)(nil)
 )
+
+// ReadOnlyUsers is a user list that can prohibit users from publishing.
+type ReadOnlyUsers interface{ ReadOnly(username string) bool }
+
+// UserReloader is a user list that can read its file again.
+type UserReloader interface{ Reload() error }

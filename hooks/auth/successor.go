@@ -3,7 +3,6 @@ package auth
 import (
 	"sync/atomic"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -14,33 +13,30 @@ type versions struct{ active atomic.Pointer[Hook] }
 // generationsPerHook keeps the cached decisions of a hook from ever being valid for its successor.
 const generationsPerHook = 1 << 32
 
-type (
-	hookReloader = accessext.AuthReloader[Options, *Hook, *mqtt.Server]
-	reloadHolder = accessext.Holder[hookReloader]
-)
-
-// reloader implements accessext.AuthReloader.
-type reloader struct{ h *Hook }
-
-func (r reloader) Successor(o Options) (*Hook, error) {
-	next := &Hook{fromNew: true, versions: r.h.versions}
-	next.generation.Store(r.h.generation.Load() + generationsPerHook)
+// Successor returns a hook that shares what this one has recorded about clients. The caller attaches, observes
+// and stops its sources, since they may belong to both hooks.
+func (h *Hook) Successor(o Options) (*Hook, error) {
+	next := &Hook{fromNew: true, versions: h.versions}
+	next.generation.Store(h.generation.Load() + generationsPerHook)
 	return next, next.configure(&o)
 }
 
-func (r reloader) Activate(s *mqtt.Server) {
-	r.h.versions.active.Swap(r.h).stopWatching()
-	r.h.server.Store(s)
-	r.h.warnOfRules()
-	r.h.watch()
+// Activate makes a successor the hook that watches the files and rechecks the server's clients.
+func (h *Hook) Activate(s *mqtt.Server) {
+	h.versions.active.Swap(h).stopWatching()
+	h.server.Store(s)
+	h.warnOfRules()
+	h.watch()
 }
 
-func (r reloader) Retire() {
-	r.h.stopWatching()
-	r.h.retired.Store(true)
+// Retire leaves the remaining delivery checks, which belong to offline sessions, to the active hook.
+func (h *Hook) Retire() {
+	h.stopWatching()
+	h.retired.Store(true)
 }
 
-func (r reloader) DropDecisions() { r.h.generation.Add(1) }
+// DropDecisions is Changed for a caller that rechecks the clients itself.
+func (h *Hook) DropDecisions() { h.generation.Add(1) }
 
 // inEffect returns the hook that decides for a delivery check that h has created.
 func (h *Hook) inEffect() *Hook {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
 	"github.com/linnetmq/linnet/internal/blame"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/packets"
@@ -41,9 +40,9 @@ type forwarder struct {
 	target   Target
 	queue    *queueControl
 	window   int
-	hops     int                  // see Options.Hops
-	broker   hookext.BrokerTarget // the target if it is a broker, else nil
-	opened   atomic.Bool          // the target's Open has returned
+	hops     int          // see Options.Hops
+	broker   BrokerTarget // the target if it is a broker, else nil
+	opened   atomic.Bool  // the target's Open has returned
 	refused  RefusedOptions
 	progress progress
 
@@ -118,7 +117,7 @@ func newForwarder(b *Bridge, o *Options, queue *queueControl) *forwarder {
 		stopping: make(chan struct{}), sendLoopDone: make(chan struct{}), runDone: make(chan struct{}),
 		drained: make(chan struct{}, 1), deadLetterWake: make(chan struct{}, 1), targetClosed: make(chan struct{}), deadLetterLoopDone: make(chan struct{}),
 	}
-	c.broker, _ = o.Target.(hookext.BrokerTarget)
+	c.broker, _ = o.Target.(BrokerTarget)
 	c.inbound.init()
 	c.Destinations().SetBridge(&blame.Bridge{Behind: waitsBehind, Confirm: confirm})
 	c.progress.start, queue.forwarder = time.Now(), c

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -131,8 +130,8 @@ func (b *Bridge) current() Options {
 }
 
 var (
-	_ hookext.FallibleAttacher[*mqtt.Server] = (*Bridge)(nil)
-	_ hookext.Stopper                        = (*Bridge)(nil)
+	_ mqtt.FallibleAttacher = (*Bridge)(nil)
+	_ mqtt.Stopper          = (*Bridge)(nil)
 )
 
 // Attach is called by AddHook.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -279,9 +279,9 @@ func ackError(code packets.Code, p *packets.Properties) error {
 	if !code.Failed() {
 		return nil
 	}
-	detail, isTenantLimit := strings.CutPrefix(p.ReasonString, hookext.ErrTenantLimit.Error())
+	detail, isTenantLimit := strings.CutPrefix(p.ReasonString, mqtt.ErrTenantLimit.Error())
 	if isTenantLimit {
-		return fmt.Errorf("%w: %w%s", code, hookext.ErrTenantLimit, detail)
+		return fmt.Errorf("%w: %w%s", code, mqtt.ErrTenantLimit, detail)
 	}
 	if p.ReasonString != "" {
 		return fmt.Errorf("%w: %s", code, p.ReasonString)
@@ -302,4 +302,4 @@ func IsPassing(err error) bool {
 	}
 }
 
-var _ hookext.RedeliveryLink = (*forwarder)(nil)
+var _ RedeliveryLink = (*forwarder)(nil)

@@ -5,18 +5,17 @@ import (
 	"context"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-var _ hookext.RetainedQueue = (*queueControl)(nil)
+var _ RetainedQueue = (*queueControl)(nil)
 
-// ObserveRetained implements hookext.RetainedQueue.
+// ObserveRetained implements RetainedQueue.
 func (q *queueControl) ObserveRetained(f func(topic string, payload []byte, at time.Time)) {
 	q.targetSyncs, q.observe = true, f
 }
 
-// Barrier implements hookext.RetainedQueue. It counts messages instead of adding one, which a full queue could drop.
+// Barrier implements RetainedQueue. It counts messages instead of adding one, which a full queue could drop.
 // The count may be too high, so the barrier may pass late, but never early.
 func (q *queueControl) Barrier() (passed func() bool) {
 	var counted *session
@@ -39,10 +38,10 @@ func (q *queueControl) Barrier() (passed func() bool) {
 	}
 }
 
-// Flush implements hookext.RetainedQueue.
+// Flush implements RetainedQueue.
 func (q *queueControl) Flush(ctx context.Context) { q.forwarder.inbound.flush(ctx) }
 
-// Forwards implements hookext.RetainedQueue.
+// Forwards implements RetainedQueue.
 func (q *queueControl) Forwards(topic string) bool {
 	m, inbound := q.Retained(topic)
 	if m.Message == nil || inbound {
@@ -51,7 +50,7 @@ func (q *queueControl) Forwards(topic string) bool {
 	return q.hops == 0 || hops(m.Packet().Properties.User, m.Payload, &mqtt.Collected{ClientID: m.Origin}) < q.hops
 }
 
-// QueueRetained implements hookext.RetainedQueue.
+// QueueRetained implements RetainedQueue.
 func (q *queueControl) QueueRetained(topic string) error {
 	m, inbound := q.Retained(topic)
 	if m.Message == nil || inbound {
@@ -66,19 +65,19 @@ func (q *queueControl) QueueRetained(topic string) error {
 	}, "")
 }
 
-// QueueAllRetained implements hookext.RetainedQueue.
+// QueueAllRetained implements RetainedQueue.
 func (q *queueControl) QueueAllRetained() {
 	q.bridge.log.Info("sending the current retained messages, which the target may lack")
 	q.bridge.collector.ResendRetained()
 }
 
-// Overflowed implements hookext.RetainedQueue.
+// Overflowed implements RetainedQueue.
 func (q *queueControl) Overflowed() int64 {
 	dropped := q.bridge.currentState().Dropped
 	return dropped["queue_full"] + dropped["slow_connection"]
 }
 
-// IsFull implements hookext.RetainedQueue. Messages differ in size, so nine tenths of the bytes count as full.
+// IsFull implements RetainedQueue. Messages differ in size, so nine tenths of the bytes count as full.
 func (q *queueControl) IsFull() bool {
 	info, _ := q.bridge.collector.Session()
 	o := q.currentOptions()
@@ -87,12 +86,12 @@ func (q *queueControl) IsFull() bool {
 	return (byCount || bySize) && o.QueuePolicy != mqtt.RejectPublish
 }
 
-// Warn implements hookext.RetainedQueue.
+// Warn implements RetainedQueue.
 func (q *queueControl) Warn(problem error) {
 	q.bridge.log.Warn("retained messages are not synchronized as configured", "err", problem)
 }
 
-// RangeRetained implements hookext.RetainedQueue.
+// RangeRetained implements RetainedQueue.
 func (q *queueControl) RangeRetained(filters []string, f func(topic string, payload []byte) bool) bool {
 	for _, filter := range filters {
 		for query := (mqtt.RetainedQuery{Filter: filter}); ; {
@@ -113,5 +112,5 @@ func (q *queueControl) RangeRetained(filters []string, f func(topic string, payl
 	return true
 }
 
-// ReportSync implements hookext.RetainedQueue.
+// ReportSync implements RetainedQueue.
 func (q *queueControl) ReportSync(state string) { q.syncState.Store(&state) }

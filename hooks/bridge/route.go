@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -52,7 +51,7 @@ func (b *Bridge) hopLimit(o *Options) func(*packets.Publish, *mqtt.Collected) bo
 	if limit == 0 {
 		return nil
 	}
-	if _, isBroker := o.Target.(hookext.BrokerTarget); !isBroker {
+	if _, isBroker := o.Target.(BrokerTarget); !isBroker {
 		return func(pk *packets.Publish, about *mqtt.Collected) bool {
 			return trustedHops(pk.Properties.User, about) >= limit
 		}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -40,7 +39,7 @@ func TestHopsBetweenBrokersIncludeTenants(t *testing.T) {
 	t.Parallel()
 	type remoteBroker struct {
 		Target
-		hookext.BrokerTarget
+		BrokerTarget
 	}
 	o, err := (&Options{Name: "mesh", Target: remoteBroker{}, Hops: 1}).withDefaults()
 	if err != nil {

@@ -3,8 +3,7 @@ package bridge
 import (
 	"fmt"
 	"sync"
-
-	"github.com/linnetmq/linnet/internal/hookext"
+	"time"
 )
 
 // Formats converts payloads in other formats to JSON.
@@ -38,7 +37,7 @@ func (d *decoding) Send(m *Message, done func(error)) {
 	}
 	with := *m
 	with.decoded = &decoded{m.Payload, sync.OnceValues(func() ([]byte, error) {
-		if timed, ok := d.formats.(hookext.TimedFormats); ok {
+		if timed, ok := d.formats.(TimedFormats); ok {
 			return timed.AsJSONAt(m.At, m.Topic, m.Properties.ContentType, m.Payload)
 		}
 		return d.formats.AsJSON(m.Topic, m.Properties.ContentType, m.Payload)
@@ -86,4 +85,9 @@ func (m *Message) undecoded() []byte {
 		return m.original
 	}
 	return m.Payload
+}
+
+// TimedFormats is the optional method of Formats; see Decoding.
+type TimedFormats interface {
+	AsJSONAt(at time.Time, topic, contentType string, payload []byte) ([]byte, error)
 }

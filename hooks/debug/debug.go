@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -54,7 +53,7 @@ func New(o Options) (*Hook, error) {
 	return h, nil
 }
 
-var _ hookext.Initializer = (*Hook)(nil)
+var _ mqtt.Initializer = (*Hook)(nil)
 
 // Init configures a Hook allocated with new. It receives the *Options passed to AddHook, or
 // nil.

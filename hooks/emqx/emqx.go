@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -79,7 +78,7 @@ func isLevel(text string) bool { return topics.ValidName(text) == nil && topics.
 // ID returns the hook's ID.
 func (*Hook) ID() string { return "emqx" }
 
-var _ hookext.Attacher[*mqtt.Server] = (*Hook)(nil)
+var _ mqtt.Attacher = (*Hook)(nil)
 
 // Attach receives the server.
 func (h *Hook) Attach(s *mqtt.Server) {

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -63,7 +62,7 @@ func NewRewriter(rules []Rewrite) (*Rewriter, error) {
 // ID returns the hook's ID.
 func (*Rewriter) ID() string { return "emqx-rewrite" }
 
-var _ hookext.Attacher[*mqtt.Server] = (*Rewriter)(nil)
+var _ mqtt.Attacher = (*Rewriter)(nil)
 
 // Attach receives the server, which knows the topic prefixes that are enabled.
 func (w *Rewriter) Attach(s *mqtt.Server) { w.prefixes = s.Prefixes }

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -22,7 +20,6 @@ import (
 // Hook enforces the limits of its Options. Create it with New, and add it
 // before the access control hooks.
 type Hook struct {
-	reloadHolder
 	bans     *Bans
 	log      *slog.Logger
 	server   *mqtt.Server
@@ -77,13 +74,12 @@ func New(o Options) (*Hook, error) {
 	}
 	h := &Hook{bans: s.Bans, log: s.Logger, counts: make(map[quotaKey]int)}
 	h.settings.Store(s)
-	h.reloadHolder = accessext.Hold[hookReloader](reloader{h})
 	return h, nil
 }
 
 var (
-	_ hookext.Attacher[*mqtt.Server] = (*Hook)(nil)
-	_ hookext.Initializer            = (*Hook)(nil)
+	_ mqtt.Attacher    = (*Hook)(nil)
+	_ mqtt.Initializer = (*Hook)(nil)
 )
 
 // Init makes AddHook refuse a Hook not created by New, and any configuration argument.

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -25,10 +23,10 @@ type throttle struct{ h *Hook }
 // ID returns the hook's ID.
 func (*throttle) ID() string { return "limits-throttle" }
 
-// Paces implements hookext.Pacer.
+// Paces implements mqtt.Pacer.
 func (t *throttle) Paces(cl *mqtt.Client) bool { return t.h.connection(cl).account.Load() != nil }
 
-// Admit implements hookext.Pacer.
+// Admit implements mqtt.Pacer.
 func (t *throttle) Admit(cl *mqtt.Client, input []byte) (size int, wait time.Duration) {
 	c := t.h.connection(cl).account.Load()
 	if c == nil {
@@ -113,9 +111,9 @@ func (o *Options) limitsTopics() bool {
 // ID returns the hook's ID.
 func (*topicLimit) ID() string { return "limits-topics" }
 
-var _ accessext.NoSecrets = (*topicLimit)(nil)
+var _ mqtt.NoSecrets = (*topicLimit)(nil)
 
-// KeepsNoSecrets implements accessext.NoSecrets.
+// KeepsNoSecrets implements mqtt.NoSecrets.
 func (*topicLimit) KeepsNoSecrets() {}
 
 // OnACLCheck refuses, or leaves the decision to others.
@@ -140,8 +138,8 @@ func (l *topicLimit) OnACLCheck(_ *mqtt.Client, topic string, write bool) (mqtt.
 }
 
 var (
-	_ hookext.Pacer[*mqtt.Client] = (*throttle)(nil)
-	_ mqtt.OnPublish              = (*rateLimit)(nil)
-	_ mqtt.OnDelay                = (*rateLimit)(nil)
-	_ mqtt.ACLChecker             = (*topicLimit)(nil)
+	_ mqtt.Pacer      = (*throttle)(nil)
+	_ mqtt.OnPublish  = (*rateLimit)(nil)
+	_ mqtt.OnDelay    = (*rateLimit)(nil)
+	_ mqtt.ACLChecker = (*topicLimit)(nil)
 )

@@ -1,9 +1,6 @@
 package limits
 
-import (
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/ratelimit"
-)
+import "github.com/linnetmq/linnet/internal/ratelimit"
 
 // settings are the options in effect, with the counters that depend on them. They are replaced as a whole.
 type settings struct {
@@ -28,16 +25,10 @@ func newSettings(o *Options, previous *settings) (*settings, error) {
 	return s, nil
 }
 
-type (
-	hookReloader = accessext.LimitsReloader[Options]
-	reloadHolder = accessext.Holder[hookReloader]
-)
-
-// reloader implements accessext.LimitsReloader.
-type reloader struct{ h *Hook }
-
-func (r reloader) Prepare(o Options) (hooks []any, apply func(), err error) {
-	next, err := newSettings(&o, r.h.settings.Load())
+// Prepare returns the additional hooks that enforce o, which the caller adds before the access control hooks.
+// apply puts the other limits into effect. The bans and the logger cannot change.
+func (h *Hook) Prepare(o Options) (hooks []any, apply func(), err error) {
+	next, err := newSettings(&o, h.settings.Load())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -45,9 +36,9 @@ func (r reloader) Prepare(o Options) (hooks []any, apply func(), err error) {
 		hooks = append(hooks, &topicLimit{&next.Options})
 	}
 	if next.anyRate() {
-		hooks = append(hooks, r.h.newRateHook(next.TooFast))
+		hooks = append(hooks, h.newRateHook(next.TooFast))
 	}
-	return hooks, func() { r.h.apply(next) }, nil
+	return hooks, func() { h.apply(next) }, nil
 }
 
 // apply gives the connected clients their new rates, and counts them against new connection limits. They stay

@@ -17,8 +17,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -53,7 +51,6 @@ type Notice struct {
 
 // Hook publishes presence events. The zero value works.
 type Hook struct {
-	reloadHolder
 	options atomic.Pointer[Options]
 	log     *slog.Logger
 
@@ -77,13 +74,12 @@ func New(o Options) (*Hook, error) {
 		h.log = slog.New(slog.DiscardHandler)
 	}
 	h.options.Store(&o)
-	h.reloadHolder = accessext.Hold[hookReloader](reloader{h})
 	return h, nil
 }
 
 var (
-	_ hookext.Attacher[*mqtt.Server] = (*Hook)(nil)
-	_ hookext.Initializer            = (*Hook)(nil)
+	_ mqtt.Attacher    = (*Hook)(nil)
+	_ mqtt.Initializer = (*Hook)(nil)
 )
 
 // Init makes AddHook refuse a Hook not created by New, and any configuration argument.

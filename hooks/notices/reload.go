@@ -1,20 +1,11 @@
 package notices
 
-import "github.com/linnetmq/linnet/internal/accessext"
+// SetOptions replaces the options, which must be valid.
+func (h *Hook) SetOptions(o Options) { h.options.Store(&o) }
 
-type (
-	hookReloader = accessext.PresenceReloader[Options]
-	reloadHolder = accessext.Holder[hookReloader]
-)
-
-// reloader implements accessext.PresenceReloader.
-type reloader struct{ h *Hook }
-
-func (r reloader) SetOptions(o Options) { r.h.options.Store(&o) }
-
-// Track registers the clients that are already connected, so that their disconnects are announced.
-func (r reloader) Track(added bool) {
-	h := r.h
+// Track is called after the hook was added to a running server, or removed from it.
+// It registers the clients that are already connected, so that their disconnects are announced.
+func (h *Hook) Track(added bool) {
 	if !added {
 		h.mu.Lock()
 		defer h.mu.Unlock()

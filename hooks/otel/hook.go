@@ -11,7 +11,6 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -72,7 +71,7 @@ const refused = "the message was refused by a hook or the broker"
 // ID returns the hook's ID.
 func (*Hook) ID() string { return "otel" }
 
-var _ hookext.Stopper = (*Hook)(nil)
+var _ mqtt.Stopper = (*Hook)(nil)
 
 // Stop ends the spans that are still open.
 func (h *Hook) Stop() error {

@@ -3,10 +3,10 @@ package otel
 import (
 	"errors"
 
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
-var _ hookext.Initializer = (*Hook)(nil)
+var _ mqtt.Initializer = (*Hook)(nil)
 
 // Init makes AddHook refuse a Hook not created by New, and any configuration argument.
 func (h *Hook) Init(config any) error {

@@ -13,15 +13,22 @@ import (
 	"github.com/expr-lang/expr/parser"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
-// probing lets a Rule embed its hookext.Probes as an unexported field.
-type probing = accessext.Holder[hookext.Probes]
+// Probe is what a rule's condition does with a message that lacks some of its fields.
+type Probe struct {
+	Payload string
+	Missing []string // the condition's fields that it lacks, as far as they can be listed
+	// Met and Unmet report which method of an Observer is called, if any.
+	Met, Unmet bool
+	// ReadsMore reports that the condition has read something else than the payload, such as the topic or a table. Met
+	// and Unmet are then set only if that does not matter.
+	ReadsMore bool
+}
 
-// probes implements hookext.Probes.
-func probes(o Options) (all []hookext.Probe) {
+// Probes evaluates the condition of a rule, which is When or Split, for an empty object and for messages with only one
+// of its fields. The messages depend only on the condition. There are none if it takes the payload as plain text.
+func Probes(o Options) (all []Probe) {
 	p := prober{unknown: unknownError("when", "the probe has only a payload")}
 	sources := &Sources{Lookup: func(string, string) ([]byte, error) { return nil, p.readMore() }}
 	r, err := New(Options{When: o.When, Split: o.Split, SkipMissingFields: o.SkipMissingFields, Sources: sources})
@@ -52,7 +59,7 @@ func probes(o Options) (all []hookext.Probe) {
 
 // prober is the Observer of a rule that is only probed.
 type prober struct {
-	current hookext.Probe
+	current Probe
 	count   int
 	unknown error
 }
@@ -69,15 +76,15 @@ func (p *prober) readMore() error {
 }
 
 // run reports only a result that does not depend on earlier messages, since a call without a value keeps its state.
-func (p *prober) run(r *Rule, payload string) hookext.Probe {
+func (p *prober) run(r *Rule, payload string) Probe {
 	off, on := p.runFrom(r, payload, false), p.runFrom(r, payload, true)
 	on.Met, on.Unmet, on.ReadsMore = on.Met && off.Met, on.Unmet && off.Unmet, on.ReadsMore || off.ReadsMore
 	return on
 }
 
 // runFrom evaluates a payload after the calls of lasts, held and hysteresis have been true, or false.
-func (p *prober) runFrom(r *Rule, payload string, wereTrue bool) hookext.Probe {
-	p.current = hookext.Probe{Payload: payload}
+func (p *prober) runFrom(r *Rule, payload string, wereTrue bool) Probe {
+	p.current = Probe{Payload: payload}
 	p.count++ // a new topic has no state
 	in := contextFor(&bridge.Message{Topic: strconv.Itoa(p.count), Payload: []byte(payload), At: time.Now()}, r.sources)
 	defer in.Release()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -337,8 +336,8 @@ func (h *Hook) shortcut(p *Publisher) func(*packets.Publish, *mqtt.Collected, fu
 }
 
 var (
-	_ hookext.FallibleAttacher[*mqtt.Server] = (*Hook)(nil)
-	_ hookext.Stopper                        = (*Hook)(nil)
+	_ mqtt.FallibleAttacher = (*Hook)(nil)
+	_ mqtt.Stopper          = (*Hook)(nil)
 )
 
 // Attach is called by AddHook.

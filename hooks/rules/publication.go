@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -60,7 +60,7 @@ func (p *Publisher) handleResult(pub *publication, err error) {
 		return
 	}
 	isRetried := len(p.refused) > 0 && p.refused[0] == pub
-	if errors.Is(err, hookext.ErrTenantLimit) { // waiting would hold up the other tenants
+	if errors.Is(err, mqtt.ErrTenantLimit) { // waiting would hold up the other tenants
 		err = bridge.Malformed(err)
 	} else if bridge.IsPassing(err) {
 		if !isRetried {

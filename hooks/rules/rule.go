@@ -10,8 +10,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // A rule is compiled once. The compiler (expression.go) replaces message accesses and stateful calls with
@@ -61,7 +59,6 @@ const MaximumElements = 10_000
 
 // Rule filters and transforms messages. It is safe for concurrent use.
 type Rule struct {
-	probing
 	when, value, split, per *expression // nil if not given
 	matched                 atomic.Int64
 	passed                  atomic.Int64
@@ -121,7 +118,6 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 		return nil, &Mistake{"split", errors.New("set either value or split, not both")}
 	}
 	r := &Rule{sources: o.Sources, perTenant: o.PerTenant}
-	r.probing = accessext.Hold[hookext.Probes](func() []hookext.Probe { return probes(o.Options) })
 	if r.window, err = newWindow(o); err != nil {
 		return nil, err
 	}

@@ -9,8 +9,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/publishermark"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -129,9 +127,9 @@ func isFromDeletedTenant(tenants *mqtt.Tenants, clientID string, at time.Time) b
 	return name != "" && (tenants.Get(name) == nil || deletedSince(tenants, name+"/+", at))
 }
 
-// deletedSince is accessext.DeletedSince; tenants may be nil.
+// deletedSince is mqtt.Tenants.DeletedSince; tenants may be nil.
 func deletedSince(tenants *mqtt.Tenants, topic string, at time.Time) bool {
-	return tenants != nil && accessext.Of(tenants)(topic, at)
+	return tenants != nil && tenants.DeletedSince(topic, at)
 }
 
 // tenants returns the server's tenants, or nil; s may be nil.
@@ -177,7 +175,7 @@ func (s *Sources) hideReceiver(user []packets.UserProperty, topic string) []pack
 // receivedAt returns the time that decides whether a message is older than a tenant. It is zero for the outcome of a
 // message that an operator's subscriber or a bridge has held since before the deletion of its tenant.
 func receivedAt(m *bridge.Message) time.Time {
-	if slices.ContainsFunc(m.Properties.User, func(p packets.UserProperty) bool { return p.Key == hookext.EarlierTenantProperty }) {
+	if slices.ContainsFunc(m.Properties.User, func(p packets.UserProperty) bool { return p.Key == mqtt.EarlierTenantProperty }) {
 		return time.Time{}
 	}
 	return m.At

@@ -13,7 +13,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
 	"github.com/linnetmq/linnet/hooks/rules"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
@@ -328,7 +327,7 @@ func TestReceiptsOfAnOperatorsSubscriber(t *testing.T) {
 				b.send("a", "cmd", "new")
 				if how == "restart" {
 					record := []byte(`{"at":"2000-01-01T00:00:01Z"}`) // as the binary writes it
-					b.check(b.Notebook(hookext.DeletedTenantsNotebook).Write(b.t.Context(), mqtt.Note{Key: "a", Value: record}))
+					b.check(b.Notebook(mqtt.DeletedTenantsNotebook).Write(b.t.Context(), mqtt.Note{Key: "a", Value: record}))
 					<-time.After(time.Second)
 					b.restartWithoutRule()
 					b.out = listen(b.t, b.Server, "+/out")

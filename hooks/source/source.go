@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -101,8 +100,8 @@ func New(o Options) (*Source, error) {
 func (s *Source) ID() string { return "source-" + s.name }
 
 var (
-	_ hookext.FallibleAttacher[*mqtt.Server] = (*Source)(nil)
-	_ hookext.Stopper                        = (*Source)(nil)
+	_ mqtt.FallibleAttacher = (*Source)(nil)
+	_ mqtt.Stopper          = (*Source)(nil)
 )
 
 // Attach is called by AddHook.

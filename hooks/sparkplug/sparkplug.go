@@ -15,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -40,7 +39,7 @@ func New(Options) (*Hook, error) { return new(Hook), nil }
 // ID returns the hook's ID.
 func (*Hook) ID() string { return "sparkplug" }
 
-var _ hookext.Attacher[*mqtt.Server] = (*Hook)(nil)
+var _ mqtt.Attacher = (*Hook)(nil)
 
 // Attach receives the server, which publishes the certificates and keeps others from forging them.
 func (h *Hook) Attach(s *mqtt.Server) {

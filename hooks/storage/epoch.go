@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // MarkRestored records that a store may lack its last writes, so that [mqtt.Server.PurgeQueue] counts all of its queued
@@ -12,7 +12,7 @@ import (
 // before a server uses it.
 func MarkRestored(store kv.KV) error {
 	var b kv.Batch
-	from, to := noteRange(hookext.EpochNotebook, "", "")
+	from, to := noteRange(mqtt.EpochNotebook, "", "")
 	err := store.Range(from, to, false, func(key, _ []byte) bool {
 		b.Delete(key)
 		return true
@@ -23,21 +23,18 @@ func MarkRestored(store kv.KV) error {
 	return store.Apply(&b, true)
 }
 
-type markerHolder = hookext.MarkerHolder
-
-// marker is the hookext.Marker of a store's current engine. Only engines with a directory have one.
-type marker struct{ store *Store }
-
-func (m marker) Set(set bool) error {
+// SetMarker implements mqtt.MarkerStore with the current engine.
+func (s *Store) SetMarker(set bool) error {
 	var result error
-	err := m.store.committer.With(func(engine kv.KV) { result = hookext.SetMarker(engine, set) })
+	err := s.committer.With(func(engine kv.KV) { result = kv.SetMarker(engine, set) })
 	return cmp.Or(err, result)
 }
 
-func (m marker) IsSet() bool {
+// HasMarker implements mqtt.MarkerStore.
+func (s *Store) HasMarker() bool {
 	var isSet bool
-	err := m.store.committer.With(func(engine kv.KV) { isSet = hookext.HasMarker(engine) })
+	err := s.committer.With(func(engine kv.KV) { isSet = kv.HasMarker(engine) })
 	return isSet || err != nil
 }
 
-var _ hookext.MarkerStore = (*Store)(nil)
+var _ mqtt.MarkerStore = (*Store)(nil)

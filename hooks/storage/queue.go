@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -62,7 +61,7 @@ func (s *Store) QueueEnds(session uint64) (first, last mqtt.StoredReference, err
 	return first, last, err
 }
 
-var _ hookext.QueueCounter = (*Store)(nil)
+var _ mqtt.QueueCounter = (*Store)(nil)
 
 // CountQueue counts up to limit of a session's first deliveries without reading shared bodies, and returns the place of
 // the last one counted. The server uses it to find gaps in a queue after a restart.
@@ -76,7 +75,7 @@ func (s *Store) CountQueue(session uint64, limit int) (count int, last uint64, e
 	return count, last, err
 }
 
-var _ hookext.QueueLister = (*Store)(nil)
+var _ mqtt.QueueLister = (*Store)(nil)
 
 // ListQueues calls f with the session of each stored delivery, in ascending order, and reports whether f has seen them
 // all. The server uses it to skip empty queues after a restart. It stops when f returns false, and at an error or damage,

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -66,8 +65,6 @@ type Store struct {
 	stop chan struct{} // closed by Close
 	once sync.Once
 	wg   sync.WaitGroup
-
-	markerHolder
 }
 
 // New opens an engine with open and returns a Store over it. open is called
@@ -77,7 +74,6 @@ type Store struct {
 func New(open func() (kv.KV, error), o Options) (*Store, error) {
 	o = o.fill()
 	s := &Store{opts: o, log: o.Logger.With("store", o.Name), stop: make(chan struct{})}
-	s.markerHolder = hookext.HoldMarker(marker{s})
 	s.tracker.limit = o.TrackedReferences / 2
 	s.purge.wake = make(chan struct{}, 1)
 	s.sweep.wake = make(chan struct{}, 1)
@@ -189,9 +185,9 @@ func (s *Store) PendingTransactions() int64 { return s.committer.PendingSubmissi
 func (s *Store) Waits() time.Duration { return s.committer.Waits() }
 
 var (
-	_ hookext.LimitedStore   = (*Store)(nil)
-	_ hookext.PendingCounter = (*Store)(nil)
-	_ hookext.SyncReporter   = (*Store)(nil)
+	_ mqtt.LimitedStore   = (*Store)(nil)
+	_ mqtt.PendingCounter = (*Store)(nil)
+	_ mqtt.SyncReporter   = (*Store)(nil)
 )
 
 // Full reports whether writes that need space are refused for lack of it.

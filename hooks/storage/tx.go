@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -225,10 +224,9 @@ func (t *tx) Discard() { t.recycle() }
 
 var levels = [...]kv.Level{mqtt.StoreSynced: kv.Sync, mqtt.StoreWritten: kv.Written, mqtt.StoreLazy: kv.Lazy}
 
-// StoreIsSettled implements hookext.SettledReporter.
+// StoreIsSettled implements mqtt.SettledReporter.
 func (t *tx) StoreIsSettled(level mqtt.StoreLevel) bool {
-	settled := accessext.Of(t.store.committer)
-	return settled(levels[level]) && t.store.Err() == nil
+	return t.store.committer.Settled(levels[level]) && t.store.Err() == nil
 }
 
 // Commit implements mqtt.StoreTx. After Close done is called before Commit

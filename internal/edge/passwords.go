@@ -7,7 +7,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 )
 
@@ -26,8 +25,6 @@ const (
 
 // HashSlots returns the queue in which logins wait for the edge's cores, or nil if the edge computes no hashes.
 func (s *Stream) HashSlots() *ratelimit.Queue { return s.link.hashSlots }
-
-var _ accessext.RemoteHasher = (*Stream)(nil)
 
 // MatchPassword has the edge compare a password with an encoded hash. The caller holds one of HashSlots. The error is
 // errors.ErrUnsupported if the edge cannot do that.

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // Births records which Sparkplug birth certificate applied to each edge node and device at which time, so
@@ -83,8 +81,13 @@ type birthSelector struct {
 	latest    bool // use the latest birth, and ignore at
 }
 
-// Arrival is a Sparkplug message that the broker has accepted.
-type Arrival = hookext.SparkplugArrival
+// Arrival is a Sparkplug message that the broker has accepted. It has the fields of mqtt.SparkplugArrival.
+type Arrival struct {
+	Topic     string
+	Payload   []byte // not kept
+	At        time.Time
+	InHistory bool // At comes from the clock of the message histories
+}
 
 // BirthStats is a snapshot of the statistics of Births.
 type BirthStats struct {

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -77,8 +76,6 @@ func (d *Decoder) decode(format Format, topic string, b []byte, when birthSelect
 	}
 	return nil, fmt.Errorf("unknown format %q", format)
 }
-
-var _ hookext.TimedFormats = (*Decoder)(nil)
 
 // AsJSONAt returns the payload of a message as JSON if it has one of the formats, else b itself.
 // An empty payload, which removes a retained message, has none. received is when the broker

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"time"
 	"unicode/utf8"
-
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 var errNotUTF8 = errors.New("a string in the payload is not valid UTF-8 and cannot be shown as JSON; configure the device to send UTF-8")
@@ -16,8 +14,6 @@ var errNotUTF8 = errors.New("a string in the payload is not valid UTF-8 and cann
 func (d *Decoder) Preview(format, topic, contentType string, b []byte) (used string, json []byte, err error) {
 	return d.preview(format, topic, contentType, b, birthSelector{latest: true})
 }
-
-var _ hookext.TimedPayloads = (*Decoder)(nil)
 
 // PreviewAt is like Preview, but uses the Sparkplug birth that preceded the message. at is when the broker
 // received the message or, with inHistory, its time in a message history.

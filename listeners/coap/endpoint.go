@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/datagram"
 )
 
@@ -60,7 +59,7 @@ func newEndpoint(l *Listener, datagrams datagram.Conn, establish func(net.Conn) 
 // payloadLimit returns the limit of this package or the server's current one, whichever is lower. overhead is the size
 // of the PUBLISH without its payload.
 func (e *endpoint) payloadLimit(overhead int) int {
-	return min(maxPayload, accessext.Of(e.server).MaximumPayload(e.ID(), overhead))
+	return min(maxPayload, e.server.DryRun().MaximumPayload(e.ID(), overhead))
 }
 
 // serve returns when reading fails, or the listener is closed and its devices are gone.

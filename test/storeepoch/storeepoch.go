@@ -7,7 +7,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -16,10 +15,10 @@ func Create(t *testing.T, open storage.OpenDir, dir string, marked bool) {
 	t.Helper()
 	use(t, open, dir, func(store *storage.Store) error {
 		tx, _ := store.Begin().(mqtt.NoteTx) // true of every transaction of a storage.Store
-		tx.PutNote(hookext.EpochNotebook, mqtt.Note{Key: "id", Value: []byte{1}})
+		tx.PutNote(mqtt.EpochNotebook, mqtt.Note{Key: "id", Value: []byte{1}})
 		result := make(chan error, 1)
 		tx.Commit(mqtt.StoreSynced, func(err error) { result <- err })
-		return errors.Join(<-result, hookext.SetMarker(store, marked))
+		return errors.Join(<-result, store.SetMarker(marked))
 	})
 }
 
@@ -27,7 +26,7 @@ func Create(t *testing.T, open storage.OpenDir, dir string, marked bool) {
 func Exists(t *testing.T, open storage.OpenDir, dir string) (found bool) {
 	t.Helper()
 	use(t, open, dir, func(store *storage.Store) error {
-		return store.Notes(hookext.EpochNotebook, "", "", func(string, []byte) bool {
+		return store.Notes(mqtt.EpochNotebook, "", "", func(string, []byte) bool {
 			found = true
 			return false
 		})

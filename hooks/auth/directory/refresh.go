@@ -7,13 +7,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
 var (
-	_ hookext.Attacher[*mqtt.Server] = (*Source)(nil)
-	_ hookext.Stopper                = (*Source)(nil)
+	_ mqtt.Attacher = (*Source)(nil)
+	_ mqtt.Stopper  = (*Source)(nil)
 )
 
 // Attach receives the server whose clients' data is to be refreshed.

@@ -58,7 +58,7 @@ func TestShorterRefreshAppliesAtOnce(t *testing.T) {
 		s := open(t, new(slow), Options{Refresh: time.Hour})
 		dial(t, serve(t, s), "ann", "ann", "ann")
 		synctest.Wait()
-		s.setTiming(0, 10*time.Second, 0)
+		s.SetTiming(0, 10*time.Second, 0)
 		<-time.After(30 * time.Second)
 		if age := time.Since(s.cached("ann").fetchedAt); age > 10*time.Second {
 			t.Errorf("the user was read %v ago", age)

@@ -19,7 +19,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/internal/rulewarning"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/yield"
 	"github.com/linnetmq/linnet/mqtt"
@@ -73,7 +72,6 @@ const loginMaxAge = 5 * time.Second
 
 // Source is a caching front end for a Backend. It is an auth.Authenticator and Authorizer.
 type Source struct {
-	timingHolder
 	timing atomic.Pointer[timing] // read this instead of the durations in o
 
 	o           Options
@@ -142,8 +140,7 @@ func New(backend Backend, o Options) (*Source, error) {
 		cacheChecks: ratelimit.NewCounter[uint64](ratelimit.Rate{PerSecond: 1 / cachecheck.Every.Seconds(), Burst: cachecheck.Burst}, maxTrackedUsers),
 		wake:        make(chan struct{}, 1), changed: make(chan struct{}, 1), pingNow: make(chan struct{}, 1),
 	}
-	s.timingHolder = accessext.Hold(s.setTiming)
-	s.setTiming(o.Timeout, o.Refresh, o.AdmitKnown)
+	s.SetTiming(o.Timeout, o.Refresh, o.AdmitKnown)
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}

@@ -11,8 +11,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/auth/internal/cachecheck"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/yield"
 	"github.com/linnetmq/linnet/mqtt"
@@ -120,7 +118,6 @@ type Stats struct {
 // Guard is a hook that authenticates by username and password, or, through
 // Login, protects a chain of other sources that do.
 type Guard struct {
-	reloadHolder
 	*counters
 
 	o       Options
@@ -169,7 +166,7 @@ func New(o Options) (*Guard, error) {
 	g := &Guard{
 		o: o, log: o.Logger, limiter: newLimiter(&o), cache: newPasswordCache(o.Remember), hasher: newHasher(o.Workers, o.Queue, o.Remember),
 	}
-	g.hasher.cores, g.counters, g.reloadHolder = cores, new(counters), accessext.Hold[guardReloader](reloader{g})
+	g.hasher.cores, g.counters = cores, new(counters)
 	if g.log == nil {
 		g.log = slog.New(slog.DiscardHandler)
 	}
@@ -186,7 +183,7 @@ func setDefault[T comparable](field *T, value T) {
 // ID returns the hook's ID.
 func (*Guard) ID() string { return "password-guard" }
 
-var _ hookext.Attacher[*mqtt.Server] = (*Guard)(nil)
+var _ mqtt.Attacher = (*Guard)(nil)
 
 // Attach fills in unset options from the server.
 func (g *Guard) Attach(s *mqtt.Server) {

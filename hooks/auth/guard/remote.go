@@ -3,7 +3,6 @@ package guard
 import (
 	"errors"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -16,8 +15,8 @@ type worker struct {
 
 // workerFor returns the node that has accepted a client, if that can hash its password, and otherwise this process.
 func (g *Guard) workerFor(cl *mqtt.Client) worker {
-	remote, isRemote := cl.Conn().(accessext.RemoteHasher)
-	source, compares := g.o.Source.(accessext.HashSource)
+	remote, isRemote := cl.Conn().(RemoteHasher)
+	source, compares := g.o.Source.(HashPredictor)
 	if !isRemote || !compares || remote.HashSlots() == nil {
 		return worker{g.hasher.slots, g.verifyLocally}
 	}
@@ -41,4 +40,18 @@ func (g *Guard) workerFor(cl *mqtt.Client) worker {
 func (g *Guard) verifyLocally(username string, password []byte) (ok, known bool, err error) {
 	g.hasher.cores.Run(func() { ok, known, err = g.o.Source.Verify(username, password) })
 	return ok, known, err
+}
+
+// RemoteHasher is the connection of a client that another cluster node has accepted. That node computes the client's
+// password hashes, and has its own hashing slots.
+type RemoteHasher interface {
+	// HashSlots returns nil if the node computes no hashes.
+	HashSlots() *ratelimit.Queue
+	MatchPassword(encoded string, password []byte) (ok bool, err error)
+}
+
+// HashPredictor is a user list that can tell which hash its Verify would compute.
+type HashPredictor interface {
+	// HashFor returns the user's encoded hash. For an unknown user it returns one that takes as long, or "".
+	HashFor(username string) (encoded string, known bool)
 }

@@ -1,17 +1,9 @@
 package guard
 
-import "github.com/linnetmq/linnet/internal/accessext"
-
-type (
-	guardReloader = accessext.GuardReloader[Options, *Guard]
-	reloadHolder  = accessext.Holder[guardReloader]
-)
-
-// reloader implements accessext.GuardReloader.
-type reloader struct{ g *Guard }
-
-func (r reloader) Successor(o Options) *Guard {
-	next := *r.g
+// Successor returns a guard with o's Source, Account and Verified. It shares everything else, including the
+// cached passwords, so an account and a generation must mean the same to both sources.
+func (g *Guard) Successor(o Options) *Guard {
+	next := *g
 	next.o.Source, next.o.Verified = o.Source, o.Verified
 	if o.Account != nil {
 		next.o.Account = o.Account

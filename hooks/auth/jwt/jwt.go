@@ -27,7 +27,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/internal/rulewarning"
 	"github.com/linnetmq/linnet/hooks/auth/internal/tenantfield"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/hosts"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -419,8 +418,8 @@ func (s *Source) Explain(r *auth.Request) []auth.Step {
 }
 
 var (
-	_ hookext.Attacher[*mqtt.Server] = (*Source)(nil)
-	_ hookext.Stopper                = (*Source)(nil)
+	_ mqtt.Attacher = (*Source)(nil)
+	_ mqtt.Stopper  = (*Source)(nil)
 )
 
 // Attach receives the server and starts refreshing the JWKS.

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/filewatch"
 )
 
@@ -29,7 +28,10 @@ type Options struct {
 // File is a password file in use: it verifies passwords and watches the file
 // for changes. It is safe for concurrent use.
 type File struct {
-	filter
+	// Filter, if set, decides which content is in effect whenever the file has been read. Set it before the file is
+	// shared between goroutines.
+	Filter filewatch.Filter
+
 	path     string
 	log      *slog.Logger
 	onReload func(lost []string)
@@ -39,8 +41,6 @@ type File struct {
 
 	mu sync.Mutex // one reload at a time
 }
-
-type filter = accessext.Holder[*filewatch.Filter]
 
 // checkInterval is how often the file is checked: a little less than a second, so that a caller polling every
 // second triggers a check each time.
@@ -63,7 +63,6 @@ func Open(path string, opts *Options) (*File, error) {
 			f.log = opts.Logger
 		}
 	}
-	f.filter = accessext.Hold(new(filewatch.Filter))
 	t, err := f.load(1)
 	if err != nil {
 		return nil, err
@@ -75,7 +74,7 @@ func Open(path string, opts *Options) (*File, error) {
 func (f *File) load(generation uint64) (*table, error) {
 	text, err := readFile(f.path)
 	if err == nil {
-		text, err = accessext.Of(f).Apply(text, func(text []byte) error { _, err := parse(f.path, text); return err })
+		text, err = f.Filter.Apply(text, func(text []byte) error { _, err := parse(f.path, text); return err })
 	}
 	if err != nil {
 		return nil, err
@@ -106,12 +105,6 @@ func (f *File) Verify(username string, password []byte) (ok, known bool, err err
 	r, known := f.recordFor(username)
 	return r.hash.matches(password) && known, known, nil
 }
-
-var (
-	_ accessext.ReadOnlyUsers = (*File)(nil)
-	_ accessext.Reloader      = (*File)(nil)
-	_ accessext.HashSource    = (*File)(nil)
-)
 
 // HashFor returns the encoded hash that Verify compares a user's password with, so that another process can do that.
 // For an unknown user it is that of some other user, or "" if the file is empty.

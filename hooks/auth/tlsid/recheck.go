@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/linnetmq/linnet/internal/conninfo"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -23,7 +22,7 @@ type Rechecker struct {
 // ID returns the hook's ID.
 func (*Rechecker) ID() string { return "tls-recheck" }
 
-var _ hookext.FallibleAttacher[*mqtt.Server] = (*Rechecker)(nil)
+var _ mqtt.FallibleAttacher = (*Rechecker)(nil)
 
 // Attach makes AddHook refuse a Rechecker without Ask.
 func (r *Rechecker) Attach(*mqtt.Server) error {

@@ -22,8 +22,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -50,7 +48,6 @@ const (
 // Passwords is a hook that caches verified passwords. Add it to the server, and pass it to the guard or
 // directory that verifies them. It is safe for concurrent use. A nil *Passwords caches nothing.
 type Passwords struct {
-	keyHolder
 	key atomic.Pointer[[]byte] // empty while the cache is turned off
 	log *slog.Logger
 
@@ -82,16 +79,12 @@ func New(key []byte, log *slog.Logger) (*Passwords, error) {
 		log = slog.New(slog.DiscardHandler)
 	}
 	p := &Passwords{log: log, wake: make(chan struct{}, 1), stop: make(chan struct{})}
-	p.keyHolder = accessext.Hold[accessext.KeySetter](keySetter{p})
-	keySetter{p}.SetKey(key)
+	p.SetKey(key)
 	return p, nil
 }
 
-type keyHolder = accessext.Holder[accessext.KeySetter]
-
-type keySetter struct{ p *Passwords }
-
-func (s keySetter) SetKey(key []byte) { s.p.key.Store(new(slices.Clone(key))) }
+// SetKey replaces the key, which must be valid. With an empty key nothing is cached.
+func (p *Passwords) SetKey(key []byte) { p.key.Store(new(slices.Clone(key))) }
 
 // currentKey returns an empty key if nothing is cached.
 func (p *Passwords) currentKey() macKey {
@@ -105,9 +98,9 @@ func (p *Passwords) currentKey() macKey {
 func (*Passwords) ID() string { return "verified-passwords" }
 
 var (
-	_ hookext.Attacher[*mqtt.Server] = (*Passwords)(nil)
-	_ hookext.Stopper                = (*Passwords)(nil)
-	_ hookext.Initializer            = (*Passwords)(nil)
+	_ mqtt.Attacher    = (*Passwords)(nil)
+	_ mqtt.Stopper     = (*Passwords)(nil)
+	_ mqtt.Initializer = (*Passwords)(nil)
 )
 
 // Init refuses a Passwords without a key.

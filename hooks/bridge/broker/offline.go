@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // OfflineQueue specifies which outbound messages wait for the next connection.
@@ -25,7 +24,7 @@ func (q OfflineQueue) discards(qos byte) bool {
 // OfflineFilter implements bridge.OfflineTarget.
 func (t *Target) OfflineFilter(state bridge.OfflineState) func(topic string, qos byte, retain bool) bool {
 	t.offline = state
-	if t.queue, _ = state.(hookext.RetainedQueue); t.queue != nil && t.twoWay {
+	if t.queue, _ = state.(bridge.RetainedQueue); t.queue != nil && t.twoWay {
 		t.queue.ObserveRetained(t.recordWrite)
 	} else if t.queue != nil {
 		t.queue.ObserveRetained(nil)
@@ -74,7 +73,7 @@ func (t *Target) missedConnection(c *conn, f *outbound) bool {
 	}
 	if !m.At.IsZero() {
 		now := time.Now()
-		if link, ok := t.link.(hookext.BacklogKeeper); now.Sub(m.At) <= now.Sub(c.onlineSince) || ok && link.KeepsBacklog(m.At) {
+		if link, ok := t.link.(bridge.BacklogKeeper); now.Sub(m.At) <= now.Sub(c.onlineSince) || ok && link.KeepsBacklog(m.At) {
 			return false
 		}
 	}

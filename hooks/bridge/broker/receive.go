@@ -10,7 +10,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -148,7 +147,7 @@ func (t *Target) publish(a *inbound) {
 	}
 	done := func(err error) { t.stored(a, err) }
 	publish := t.link.Publish
-	if link, ok := t.link.(hookext.RedeliveryLink); ok && a.dup {
+	if link, ok := t.link.(bridge.RedeliveryLink); ok && a.dup {
 		publish = link.PublishRedelivered
 	}
 	if !a.retried.Load() && a.packet.Properties.MessageExpiryInterval == 0 { // saves the allocation of a copy
@@ -182,7 +181,7 @@ func (t *Target) recordOutcome(a *inbound, err error) packets.Code {
 		err = bridge.ErrExpired
 	case err == nil && a.noSubscriber:
 		err = errNoSubscriber
-		if link, ok := t.link.(hookext.NewStoreReporter); ok {
+		if link, ok := t.link.(bridge.NewStoreReporter); ok {
 			link.ReportNoSubscriber()
 		}
 	case !errors.Is(err, bridge.ErrExpired):

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -19,7 +19,7 @@ var errNoSubscriber = errors.New("no client has subscribed to an inbound topic s
 
 // initialWait returns the syncState.SubscriberWait of a new bridge.
 func (t *Target) initialWait() int32 {
-	link, ok := t.link.(hookext.NewStoreReporter)
+	link, ok := t.link.(bridge.NewStoreReporter)
 	if !ok || len(t.in) == 0 || !link.HasNewStore() {
 		return 0
 	}

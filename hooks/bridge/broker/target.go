@@ -13,7 +13,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/client"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -45,8 +44,8 @@ type Target struct {
 	link    bridge.Link
 	twoWay  bool // some inbound mapping receives what the bridge sends
 
-	offline bridge.OfflineState   // nil if OfflineFilter was not called, as for the target of a rule
-	queue   hookext.RetainedQueue // the same object; if nil, retained messages are not synchronized
+	offline bridge.OfflineState  // nil if OfflineFilter was not called, as for the target of a rule
+	queue   bridge.RetainedQueue // the same object; if nil, retained messages are not synchronized
 	notes   *notes
 	topics  atomic.Pointer[topicTable] // that of the last connection
 
@@ -240,7 +239,7 @@ func (t *Target) outboundFor(m *bridge.Message) *outbound {
 	return f
 }
 
-var _ hookext.BrokerTarget = (*Target)(nil)
+var _ bridge.BrokerTarget = (*Target)(nil)
 
 // KeepsMarks reports whether the connection uses MQTT 5.0, in which messages carry the marks that prevent
 // loops.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/client"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // Release 0.5 did not record the topics whose retained message it had discarded. For each address and topic, it stored
@@ -20,7 +20,7 @@ func (t *Target) hasSentNothing() bool {
 
 // predatesOfflineQueue reports whether the store was upgraded from a release before 0.5, which queued everything.
 func (t *Target) predatesOfflineQueue() bool {
-	link, ok := t.link.(hookext.BacklogKeeper)
+	link, ok := t.link.(bridge.BacklogKeeper)
 	return ok && link.KeepsBacklog(time.Unix(0, 0))
 }
 

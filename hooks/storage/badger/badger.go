@@ -25,7 +25,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/internal/health"
 	"github.com/linnetmq/linnet/hooks/storage/internal/space"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/syserr"
 )
 
@@ -76,7 +75,6 @@ type Store struct {
 
 	reclaimLogged time.Time // when reclaim last logged an error; only it uses this
 
-	markerHolder
 }
 
 // Open opens the store in o.Dir, or creates a new one. The error may match
@@ -93,7 +91,6 @@ func Open(o Options) (*Store, error) {
 		return nil, openError(o.Dir, err)
 	}
 	s := &Store{dir: o.Dir, db: db, log: o.Logger}
-	s.markerHolder = hookext.HoldMarker(space.Marker{Dir: s.dir})
 	s.space = space.NewGuard(s.disk(o.Reserve))
 	if err := s.redo(); err != nil {
 		return nil, errors.Join(fmt.Errorf("open store %s: %w", o.Dir, err), db.Close())

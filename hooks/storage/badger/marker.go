@@ -1,7 +1,14 @@
 package badger
 
-import "github.com/linnetmq/linnet/internal/hookext"
+import (
+	"github.com/linnetmq/linnet/hooks/storage/internal/space"
+	"github.com/linnetmq/linnet/hooks/storage/kv"
+)
 
-type markerHolder = hookext.MarkerHolder
+// SetMarker implements kv.Marker.
+func (s *Store) SetMarker(set bool) error { return space.SetMarker(s.dir, set) }
 
-var _ hookext.MarkerStore = (*Store)(nil)
+// HasMarker implements kv.Marker.
+func (s *Store) HasMarker() bool { return space.HasMarker(s.dir) }
+
+var _ kv.Marker = (*Store)(nil)

@@ -19,7 +19,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/internal/health"
 	"github.com/linnetmq/linnet/hooks/storage/internal/space"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 const fileName = "linnet.bolt"
@@ -47,8 +46,6 @@ type Store struct {
 	health health.Health
 	mu     sync.Mutex // one Apply at a time; guards space
 	space  *space.Guard
-
-	markerHolder
 }
 
 // Open opens the store in o.Dir, or creates a new one. The error may match
@@ -64,7 +61,6 @@ func Open(o Options) (*Store, error) {
 		o.Reserve = defaultReserve
 	}
 	s := &Store{path: filepath.Join(o.Dir, fileName)}
-	s.markerHolder = hookext.HoldMarker(space.Marker{Dir: filepath.Dir(s.path)})
 	s.space = space.NewGuard(s.disk(uint64(max(o.Reserve, 0))))
 	err := health.Guard(func() (err error) {
 		s.db, err = bbolt.Open(s.path, 0o640, &bbolt.Options{Timeout: time.Millisecond, FreelistType: bbolt.FreelistMapType})

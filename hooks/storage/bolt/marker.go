@@ -1,7 +1,16 @@
 package bolt
 
-import "github.com/linnetmq/linnet/internal/hookext"
+import (
+	"path/filepath"
 
-type markerHolder = hookext.MarkerHolder
+	"github.com/linnetmq/linnet/hooks/storage/internal/space"
+	"github.com/linnetmq/linnet/hooks/storage/kv"
+)
 
-var _ hookext.MarkerStore = (*Store)(nil)
+// SetMarker implements kv.Marker.
+func (s *Store) SetMarker(set bool) error { return space.SetMarker(filepath.Dir(s.path), set) }
+
+// HasMarker implements kv.Marker.
+func (s *Store) HasMarker() bool { return space.HasMarker(filepath.Dir(s.path)) }
+
+var _ kv.Marker = (*Store)(nil)

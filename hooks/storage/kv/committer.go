@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -69,8 +68,6 @@ type Options struct {
 // An error that matches ErrFenced is final, whether from Apply or from open: the store
 // is not opened again, and later submissions get that error.
 type Committer struct {
-	settledHolder
-
 	open     func() (KV, error)
 	opts     Options
 	counters counters
@@ -111,7 +108,6 @@ func NewCommitter(open func() (KV, error), opts Options) (*Committer, error) {
 		return nil, err
 	}
 	c := &Committer{open: open, opts: opts, wake: make(chan struct{}, 1), done: make(chan struct{}), started: time.Now()}
-	c.settledHolder = accessext.Hold(c.settled)
 	c.barrier.Delete([]byte{0}) // a key that is never used
 	c.handle.set(store, nil)
 	c.lazyTimer = time.AfterFunc(time.Hour, c.lazyTimeout)
@@ -181,11 +177,8 @@ func (c *Committer) Pending() int64 { return c.pending.Load() }
 // PendingSubmissions returns the number of submissions that are not done yet.
 func (c *Committer) PendingSubmissions() int64 { return c.waiting.Load() }
 
-// settledHolder gives package storage the function settled.
-type settledHolder = accessext.Holder[func(Level) bool]
-
-// settled reports whether all submissions are done and have reached a level, so that an empty one would do nothing.
-func (c *Committer) settled(level Level) bool {
+// Settled reports whether all submissions are done and have reached a level, so that an empty one would do nothing.
+func (c *Committer) Settled(level Level) bool {
 	return c.waiting.Load() == 0 && (level != Sync || !c.unsynced.Load())
 }
 

@@ -7,8 +7,6 @@
 // beside it (pebble, bolt, badger, redis, memory) and all pass kvtest.Run.
 package kv
 
-import "github.com/linnetmq/linnet/internal/hookext"
-
 // MaxKey is the maximum key length in bytes, the lowest limit of any engine.
 // A layer with longer names must shorten them (by a hash).
 const MaxKey = 32<<10 - 256
@@ -93,7 +91,7 @@ type Fencer interface {
 // independent of what the range holds. It calls the engine's method
 // DeletesRanges() bool, and returns false for an engine without one.
 func DeletesRanges(store KV) bool {
-	r, ok := store.(hookext.RangeDeleter)
+	r, ok := store.(RangeDeleter)
 	return ok && r.DeletesRanges()
 }
 
@@ -118,7 +116,7 @@ func (d Durability) String() string {
 // DurabilityOf returns what kv itself reports through a method
 // Durability() Durability, and Disk for an engine without that method.
 func DurabilityOf(store KV) Durability {
-	if r, ok := store.(hookext.DurabilityReporter[Durability]); ok {
+	if r, ok := store.(DurabilityReporter); ok {
 		return r.Durability()
 	}
 	return Disk
@@ -137,3 +135,9 @@ func PrefixEnd(prefix []byte) []byte {
 	}
 	return nil
 }
+
+// RangeDeleter is the optional method of a storage engine that DeletesRanges calls.
+type RangeDeleter interface{ DeletesRanges() bool }
+
+// DurabilityReporter is the optional method of a storage engine that DurabilityOf calls.
+type DurabilityReporter interface{ Durability() Durability }

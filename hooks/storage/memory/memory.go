@@ -9,7 +9,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/internal/gate"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // Store is a kv.KV in memory. Reads take no lock and see one consistent state.
@@ -87,8 +86,8 @@ func (s *Store) Close() error {
 }
 
 var (
-	_ hookext.RangeDeleter                      = (*Store)(nil)
-	_ hookext.DurabilityReporter[kv.Durability] = (*Store)(nil)
+	_ kv.RangeDeleter       = (*Store)(nil)
+	_ kv.DurabilityReporter = (*Store)(nil)
 )
 
 // Durability returns kv.Volatile.

@@ -7,18 +7,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/linnetmq/linnet/hooks/storage/internal/space"
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-type markerHolder = hookext.MarkerHolder
-
-// marker is like space.Marker, but uses Options.FS.
-type marker struct{ opts *Options }
-
-func (m marker) Set(set bool) error {
-	disk := m.opts.FS
-	name := disk.PathJoin(m.opts.Dir, space.MarkerName)
+// SetMarker implements kv.Marker like space.SetMarker, but uses Options.FS.
+func (s *Store) SetMarker(set bool) error {
+	disk := s.opts.FS
+	name := disk.PathJoin(s.opts.Dir, space.MarkerName)
 	if !set {
 		return disk.RemoveAll(name)
 	}
@@ -26,12 +22,13 @@ func (m marker) Set(set bool) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Close(), wholefile.SyncDirWith(disk.OpenDir, m.opts.Dir))
+	return errors.Join(f.Close(), wholefile.SyncDirWith(disk.OpenDir, s.opts.Dir))
 }
 
-func (m marker) IsSet() bool {
-	_, err := m.opts.FS.Stat(m.opts.FS.PathJoin(m.opts.Dir, space.MarkerName))
+// HasMarker implements kv.Marker.
+func (s *Store) HasMarker() bool {
+	_, err := s.opts.FS.Stat(s.opts.FS.PathJoin(s.opts.Dir, space.MarkerName))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-var _ hookext.MarkerStore = (*Store)(nil)
+var _ kv.Marker = (*Store)(nil)

@@ -14,7 +14,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/internal/gate"
 	"github.com/linnetmq/linnet/hooks/storage/internal/space"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // Store wraps Pebble so that a failing or full disk never takes the process down:
@@ -58,7 +57,6 @@ type Store struct {
 	reclaimer chan struct{} // closed when reclaiming has ended
 	stop      func()        // stops the reclaiming
 
-	markerHolder
 }
 
 // Open opens the store in o.Dir, or creates a new one. The error may match
@@ -120,7 +118,6 @@ func openOnce(o Options, lock *pebble.Lock) (*Store, error) {
 		dead: deadRanges{wake: make(chan struct{}, 1), byRun: make(map[string]keySpan)},
 	}
 	s.space = space.NewGuard(s.disk())
-	s.markerHolder = hookext.HoldMarker(marker{&s.opts})
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	go s.write() //arch:ok ends at Close, or is held by the fence: then Close does not wait
@@ -340,7 +337,7 @@ func (s *Store) Stats() kv.Stats {
 	}
 }
 
-var _ hookext.RangeDeleter = (*Store)(nil)
+var _ kv.RangeDeleter = (*Store)(nil)
 
 // DeletesRanges returns true: a range is one record until it is compacted.
 func (s *Store) DeletesRanges() bool { return true }

@@ -6,10 +6,9 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
-var _ hookext.DurabilityReporter[kv.Durability] = (*Store)(nil)
+var _ kv.DurabilityReporter = (*Store)(nil)
 
 // Durability returns kv.Disk if the server keeps an append-only file and syncs it before it answers: with
 // appendfsync always, or with everysec because Apply waits for that sync (WAITAOF, where it can be trusted).

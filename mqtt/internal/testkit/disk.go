@@ -10,7 +10,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/memory"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 )
@@ -45,7 +44,7 @@ type Disk struct {
 	Scans   atomic.Int64 // reads of a range
 
 	OnSync   atomic.Pointer[func()] // called after each durable write
-	marker   atomic.Bool            // see hookext.Marker
+	marker   atomic.Bool            // see kv.Marker
 	NoMarker bool                   // it has none, like the store of a cluster
 
 	Mu      sync.Mutex
@@ -141,7 +140,7 @@ func (d *Disk) HoldReads() (release func()) {
 func (d *Disk) Count(t *testing.T, kind byte) (n int) {
 	t.Helper()
 	err := d.Memory.Range([]byte{kind}, []byte{kind + 1}, false, func(key, _ []byte) bool {
-		if !bytes.Contains(key, []byte(hookext.EpochNotebook)) {
+		if !bytes.Contains(key, []byte(mqtt.EpochNotebook)) {
 			n++
 		}
 		return true
@@ -161,7 +160,7 @@ func (d *Disk) open(server int) (kv.KV, error) {
 	if d.failure != nil && !kv.Refused(d.failure) {
 		return nil, d.failure
 	}
-	return &handle{disk: d, server: server, KV: d.Memory, MarkerHolder: hookext.HoldMarker(diskMarker{d})}, nil
+	return &handle{disk: d, server: server, KV: d.Memory}, nil
 }
 
 // Store is for one server.
@@ -181,7 +180,6 @@ func (d *Disk) Store(t *testing.T) mqtt.Store {
 // handle is a disk as one server sees it.
 type handle struct {
 	kv.KV
-	hookext.MarkerHolder
 	disk   *Disk
 	server int
 }
@@ -218,15 +216,15 @@ func (h *handle) Apply(b *kv.Batch, durable bool) error {
 	return h.KV.Apply(b, durable)
 }
 
-type diskMarker struct{ disk *Disk }
+var _ kv.Marker = (*handle)(nil)
 
-func (m diskMarker) IsSet() bool { return m.disk.marker.Load() }
+func (h *handle) HasMarker() bool { return h.disk.marker.Load() }
 
-func (m diskMarker) Set(set bool) error {
-	if m.disk.NoMarker {
+func (h *handle) SetMarker(set bool) error {
+	if h.disk.NoMarker {
 		return errors.ErrUnsupported
 	}
-	m.disk.marker.Store(set)
+	h.disk.marker.Store(set)
 	return nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 )
@@ -45,7 +44,7 @@ func BenchmarkAccess(b *testing.B) {
 		{"rules", []any{rules{new(auth.Hook), hundred + "allow clientid * 3 bench/#"}}},
 		{"narrower", []any{rules{new(auth.Hook), hundred + "deny clientid * 2 bench/+/x\nallow clientid * 3 bench/#"}}},
 		{"hook", []any{allow}},
-		{"hook-on-delivery", []any{accessext.CheckEachDelivery{}, allow}},
+		{"hook-on-delivery", []any{mqtt.CheckEachDelivery{}, allow}},
 	} {
 		for _, qos := range []byte{0, 1} {
 			b.Run(fmt.Sprintf("%s/qos%d", bc.name, qos), func(b *testing.B) {

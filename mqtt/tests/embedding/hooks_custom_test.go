@@ -4,7 +4,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
@@ -42,7 +41,7 @@ func TestCustomHooksOnlyRestrict(t *testing.T) {
 		for _, hook := range hooks {
 			for _, d := range [][2]mqtt.Decision{{mqtt.Allow, mqtt.Allow}, {mqtt.Allow, mqtt.Pass}, {mqtt.Allow, mqtt.Deny}, {mqtt.Pass, mqtt.Allow}, {mqtt.Deny, mqtt.Allow}} {
 				synctest.Test(t, func(t *testing.T) {
-					s := mqtttest.NewBareServer(t, &mqtt.Options{Hooks: []any{decidesLogins(d[0]), decidesTopics(d[1]), accessext.CustomHooks(true), hook, accessext.CustomHooks(false)}})
+					s := mqtttest.NewBareServer(t, &mqtt.Options{Hooks: []any{decidesLogins(d[0]), decidesTopics(d[1]), mqtt.CustomHooks(true), hook, mqtt.CustomHooks(false)}})
 					c := mqtttest.DialRefused(t, s, mqtttest.Connect("c"))
 					code := c.Connack.Code
 					if !code.Failed() {

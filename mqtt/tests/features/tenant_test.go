@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
@@ -320,7 +319,7 @@ func TestTenantCannotFillOperatorsGroup(t *testing.T) {
 			// The second round finds the reserve free again.
 			for range 2 {
 				for i := range 300 {
-					if err := publish("a", byte(i%2)); err != nil && (policy != mqtt.RejectPublish || !errors.Is(err, hookext.ErrTenantLimit)) {
+					if err := publish("a", byte(i%2)); err != nil && (policy != mqtt.RejectPublish || !errors.Is(err, mqtt.ErrTenantLimit)) {
 						t.Fatal(err)
 					}
 				}
@@ -392,7 +391,7 @@ func TestStoredWillKeepsItsDate(t *testing.T) {
 			}
 			connect("old")
 			deletion := mqtt.Note{Key: "a", Value: fmt.Appendf(nil, `{"at":%q}`, time.Now().Format(time.RFC3339))} // as the binary records it
-			if err := errors.Join(sc.Tenants().Delete(t.Context(), "a"), sc.Notebook(hookext.DeletedTenantsNotebook).Write(t.Context(), deletion)); err != nil {
+			if err := errors.Join(sc.Tenants().Delete(t.Context(), "a"), sc.Notebook(mqtt.DeletedTenantsNotebook).Write(t.Context(), deletion)); err != nil {
 				t.Fatal(err)
 			}
 			sc.create("a", mqtt.TenantQuota{})

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
@@ -71,7 +70,7 @@ func TestPurgeNeedsCompleteSessionRecords(t *testing.T) {
 			testkit.Advance(2 * time.Minute)
 		}},
 		"restore": {sent: 1, end: func(sc *testkit.Scenario) {
-			sc.EditStore(func(tx mqtt.NoteTx, _ uint64) { tx.DeleteNotes(hookext.EpochNotebook, "", "") })
+			sc.EditStore(func(tx mqtt.NoteTx, _ uint64) { tx.DeleteNotes(mqtt.EpochNotebook, "", "") })
 		}},
 		"queued by release 0.6.0": {sent: 1, end: func(sc *testkit.Scenario) {
 			sc.EditStore(func(tx mqtt.NoteTx, session uint64) {

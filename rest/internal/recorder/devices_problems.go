@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
@@ -152,7 +151,7 @@ func (r *Recorder) messageProblem(drops *apitypes.ClientDrops, now time.Time) *a
 		if now.Sub(q.Last) >= problemTime || (!isSubscribe && q.Count < repeatedRefusals) {
 			continue
 		}
-		if !isSubscribe || !accessext.Of(r.server).HasWorkingSubscription(drops.ClientID, q.Topic) {
+		if !isSubscribe || !r.server.DryRun().HasWorkingSubscription(drops.ClientID, q.Topic) {
 			return &apitypes.ClientProblem{Kind: apitypes.ProblemDenied, At: q.Last, Topic: q.Topic, Text: fmt.Sprintf("cannot %s: %s", q.Action, q.Reason)}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/internal/errinfo"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
@@ -68,7 +68,7 @@ func (b *broker) addListener(cfg *config.Config, wanted *config.Listener) error 
 		b.handshakes.observe(wanted, l)
 		err = b.AddListener(l)
 	}
-	if cause, ok := errors.AsType[*hookext.ListenerError](err); ok {
+	if cause, ok := errors.AsType[*errinfo.ListenerError](err); ok {
 		err = cause // name the listener only once
 	}
 	if errors.Is(err, syserr.EADDRINUSE) && cfg.IsOptional(wanted) {

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/custom"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -14,7 +13,7 @@ import (
 func main() {
 	hooks := []any{refusal{}}
 	if os.Getenv("MATRIX_ON_DELIVERY") != "" {
-		hooks = []any{topicsOnly{}, accessext.CheckEachDelivery{}}
+		hooks = []any{topicsOnly{}, mqtt.CheckEachDelivery{}}
 	}
 	custom.Main(custom.Options{Hooks: func() []any { return append(lookupHooks(), hooks...) }})
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/redis"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // convertBatchBytes is small enough for a transaction of every engine.
@@ -159,7 +158,7 @@ func (c *conversion) copy(source, target stores.Offline) error {
 			if err == nil && got.Digest != want.Digest {
 				err = fmt.Errorf("store %s differs from the original, which is unchanged; check the disk, and try again", target.Dir)
 			}
-			if err == nil && hookext.HasMarker(from) { // the copy does not have it
+			if err == nil && kv.HasMarker(from) { // the copy does not have it
 				err = storage.MarkRestored(to)
 			}
 			return err

@@ -23,8 +23,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/limits"
 	"github.com/linnetmq/linnet/hooks/notices"
 	"github.com/linnetmq/linnet/hooks/sparkplug"
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/slowness"
 	"github.com/linnetmq/linnet/mqtt"
@@ -53,12 +51,10 @@ type Access struct {
 	identities map[identitySettings]*tlsid.Hook
 	tenantCAs  tenantCAs
 	gaps       atomic.Pointer[[]recordGap]
-	restoredAt atomic.Pointer[time.Time] // nil unless this is the first run after a restore
-	deletions  sync.Map                  // caches the last deletion of its name for each *mqtt.Tenant
-	dryRunner  accessext.DryRunner[*mqtt.Client]
-	recheck    atomic.Pointer[func(affected func(*mqtt.Client) bool)] // nil until the hooks are added
-	api        atomic.Pointer[restext.Host]                           // nil without a management API
-	started    atomic.Bool                                            // the server has loaded its tenants
+	restoredAt atomic.Pointer[time.Time]    // nil unless this is the first run after a restore
+	deletions  sync.Map                     // caches the last deletion of its name for each *mqtt.Tenant
+	api        atomic.Pointer[restext.Host] // nil without a management API
+	started    atomic.Bool                  // the server has loaded its tenants
 
 	switching sync.Mutex // held while the current policy is replaced or stopped
 	setHooks  func([]any) error
@@ -87,7 +83,7 @@ func Open(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, erro
 	var ofGuard, ofHook error
 	a.baseGuard, ofGuard = guard.New(guard.Options{Logger: log})
 	empty.explainer, ofHook = auth.New(auth.Options{Sources: []auth.Source{&anonymousSource{NewAnonymous(cfg)}}})
-	if err := errors.Join(ofGuard, ofHook, a.checkCustomHooks(), a.openIdentities(), a.openVerified(), a.openHistories(cfg)); err != nil {
+	if err := errors.Join(ofGuard, ofHook, checkCustomHooks(), a.openIdentities(), a.openVerified(), a.openHistories(cfg)); err != nil {
 		return nil, err
 	}
 	a.current.Store(empty)
@@ -170,7 +166,7 @@ func (a *Access) Warnings() (warnings []string) {
 	p := a.current.Load()
 	cfg := p.config
 	for _, source := range p.sources {
-		if rules, ok := source.(accessext.Warner); ok {
+		if rules, ok := source.(auth.Warner); ok {
 			warnings = append(warnings, rules.Warnings()...)
 		}
 	}
@@ -191,10 +187,8 @@ func (a *Access) Recheck() { a.current.Load().explainer.Changed() }
 
 // recheckAffected is Recheck for a change that affects only some clients.
 func (a *Access) recheckAffected(affected func(*mqtt.Client) bool) {
-	accessext.Of(a.current.Load().explainer).DropDecisions()
-	if recheck := a.recheck.Load(); recheck != nil {
-		(*recheck)(affected)
-	}
+	a.current.Load().explainer.DropDecisions()
+	a.server.RecheckClients(affected)
 }
 
 // RecheckSoon runs Recheck in a new goroutine, which ends when all clients are
@@ -216,14 +210,6 @@ func (lifecycle) ID() string { return "access" }
 // AttachGroup receives the function that replaces the policy's hooks.
 func (h lifecycle) AttachGroup(replace func([]any) error) { h.a.setHooks = replace }
 
-var _ accessext.RecheckHook[*mqtt.Client] = lifecycle{}
-
-// AttachRecheck receives the function that rechecks some of the server's clients.
-func (h lifecycle) AttachRecheck(recheck func(func(*mqtt.Client) bool)) { h.a.recheck.Store(&recheck) }
-
-// AttachDryRunner receives the server's access checks.
-func (h lifecycle) AttachDryRunner(d accessext.DryRunner[*mqtt.Client]) { h.a.dryRunner = d }
-
 // IsReserved reports whether the enforced group denies publishing to a tenant's local topic.
 func (h lifecycle) IsReserved(topic string) bool { return h.a.isReserved(topic, true) }
 
@@ -242,9 +228,8 @@ func (h lifecycle) Stop() error {
 }
 
 var (
-	_ accessext.GroupOwner               = lifecycle{}
-	_ accessext.DryRunHook[*mqtt.Client] = lifecycle{}
-	_ accessext.TopicReserver            = lifecycle{}
-	_ mqtt.OnStarting                    = lifecycle{}
-	_ hookext.Stopper                    = lifecycle{}
+	_ mqtt.GroupOwner    = lifecycle{}
+	_ mqtt.TopicReserver = lifecycle{}
+	_ mqtt.OnStarting    = lifecycle{}
+	_ mqtt.Stopper       = lifecycle{}
 )

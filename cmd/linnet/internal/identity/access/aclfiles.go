@@ -6,7 +6,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/accessext"
 )
 
 // aclFiles are the ACL files of listeners, and the general one for the others.
@@ -49,7 +48,7 @@ func (f *aclFiles) Explain(r *auth.Request) []auth.Step {
 	return []auth.Step{{Rule: f.Name(), Why: "none is configured for this listener"}}
 }
 
-var _ accessext.Warner = (*aclFiles)(nil)
+var _ auth.Warner = (*aclFiles)(nil)
 
 // Warnings are those of all files.
 func (f *aclFiles) Warnings() (all []string) {

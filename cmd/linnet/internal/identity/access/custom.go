@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/internal/accessext"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -14,7 +14,7 @@ func customHooks() []any {
 	if cli.Custom.Hooks == nil {
 		return nil
 	}
-	return slices.Concat([]any{accessext.CustomHooks(true)}, cli.Custom.Hooks(), []any{accessext.CustomHooks(false)})
+	return slices.Concat([]any{mqtt.CustomHooks(true)}, cli.Custom.Hooks(), []any{mqtt.CustomHooks(false)})
 }
 
 // addCustomHooks adds the hooks of a custom build. They follow those of the policy, and a reload leaves them in place.
@@ -32,8 +32,8 @@ func (a *Access) addCustomHooks() error {
 }
 
 // checkCustomHooks validates the methods of a custom build's hooks, without initializing them.
-func (a *Access) checkCustomHooks() error {
-	if err := a.server.AddHook(accessext.DryRun(customHooks()), nil); err != nil {
+func checkCustomHooks() error {
+	if err := mqtt.ValidateHooks(customHooks()...); err != nil {
 		return fmt.Errorf("custom build %s: %w", cli.Custom.Name, err)
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -89,4 +88,4 @@ func (a *policy) withSharePrefixOnly(filter string) string {
 	return (a.server.Prefixes() &^ topics.SharePrefix).ParseFilter(filter).Topic
 }
 
-var _ accessext.FilterChecker[*mqtt.Client, mqtt.Decision] = accessRules{}
+var _ mqtt.FilterChecker = accessRules{}

@@ -14,7 +14,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/dynsec"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
@@ -59,7 +58,7 @@ func (a *Access) tenantOfUser(username string) string {
 // Explain answers the management API.
 func (a *Access) Explain(ctx context.Context, q rest.AccessQuestion) (rest.AccessAnswer, error) {
 	return adapt.Explain(func(r *auth.Request) (auth.Explanation, error) {
-		return a.current.Load().explain(ctx, r, r.Action.String())
+		return a.current.Load().explain(ctx, r, cmp.Or(q.FullClientID, q.ClientID), r.Action.String())
 	})(ctx, q)
 }
 
@@ -69,7 +68,7 @@ const noRuleMatches = "no ACL rule matches"
 // test answers the user database's test, for which ctx may have unsaved changes. Pass means that nothing has decided.
 func (a *policy) test(ctx context.Context, q userdb.Request) (auth.Explanation, error) {
 	action, _ := auth.ParseAction(strings.TrimPrefix(string(q.Action), "un")) // the API has validated it
-	e, err := a.explain(ctx, &auth.Request{Username: q.Username, ClientID: q.ClientID, Action: action, Topic: q.Topic}, string(q.Action))
+	e, err := a.explain(ctx, &auth.Request{Username: q.Username, ClientID: q.ClientID, Action: action, Topic: q.Topic}, q.ClientID, string(q.Action))
 	if e.Rule == noRuleMatches {
 		e.Decision, e.Rule = mqtt.Pass, ""
 	}
@@ -78,8 +77,9 @@ func (a *policy) test(ctx context.Context, q userdb.Request) (auth.Explanation, 
 
 // explain decides a request and explains why. If the client is connected with that username, its certificate, token and
 // backend apply, and by default its listener and address.
-func (a *policy) explain(ctx context.Context, asked *auth.Request, action string) (auth.Explanation, error) {
-	r, addr, fullID := *asked, asked.Remote.Addr(), cmp.Or(accessext.FullID(ctx), asked.ClientID)
+func (a *policy) explain(ctx context.Context, asked *auth.Request, fullID, action string) (auth.Explanation, error) {
+	r := *asked
+	addr := asked.Remote.Addr()
 	cl, connected := a.server.Client(fullID)
 	connected = connected && cl.Username() == r.Username && a.config.Listener(cl.Listener()) != nil
 	if connected {
@@ -115,12 +115,12 @@ func (a *policy) explainRequest(ctx context.Context, r *auth.Request, fullID, ac
 	if err := valid(r.Topic); err != nil {
 		return auth.Explanation{}, fmt.Errorf("explain: %s %q: %w", kind, r.Topic, err)
 	}
-	cl := a.dryRunner.NewClient(fullID, r.Username, r.Listener)
+	cl := a.server.DryRun().NewClient(fullID, r.Username, r.Listener)
 	result := func() (auth.Explanation, error) { return a.explainer.Explain(r) }
 	if a.rules != nil {
 		result = a.rules.DryRun(ctx, cl, r)
 	}
-	denial := a.dryRunner.Check(cl, action, r.Topic)
+	denial := a.server.DryRun().Check(cl, action, r.Topic)
 	if denial == nil && r.Action == auth.Publish {
 		denial = a.checkAfterACL(cl, r.Topic)
 	}

@@ -25,7 +25,7 @@ func ExplainOffline(ctx context.Context, cfg *config.Config, serverOptions func(
 	if err := a.addHooks(); err != nil {
 		return e, err
 	}
-	if e, err = a.current.Load().explain(ctx, r, r.Action.String()); err != nil {
+	if e, err = a.current.Load().explain(ctx, r, r.ClientID, r.Action.String()); err != nil {
 		return e, cli.WrongUsage(err)
 	}
 	return e, nil

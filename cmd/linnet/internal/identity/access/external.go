@@ -6,15 +6,14 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/hooks/auth/jwt"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
 // externalSource is a backend with connections, caches and goroutines: a database, a service or a token issuer.
 type externalSource interface {
 	auth.Source
-	hookext.Attacher[*mqtt.Server]
-	hookext.Stopper
+	mqtt.Attacher
+	mqtt.Stopper
 }
 
 // externalBackend is an externalSource with the fingerprint of its settings and their files.

@@ -6,7 +6,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/guard"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -26,7 +25,7 @@ func (a *policy) openGuard() {
 	if a.rememberKey != nil {
 		o.Verified = a.verified
 	}
-	a.guard = accessext.Of(a.baseGuard).Successor(o)
+	a.guard = a.baseGuard.Successor(o)
 	if a.server.Tenants() != nil {
 		a.guard.SetTenants(guardTenants{a})
 	}
@@ -77,7 +76,7 @@ func (s *accounts) Verify(account string, password []byte) (ok, known bool, err 
 	return s.source(account).Verify(account, password)
 }
 
-var _ accessext.HashSource = (*accounts)(nil)
+var _ guard.HashPredictor = (*accounts)(nil)
 
 // HashFor returns the hash that Verify would compute, for the cluster node that has accepted the client.
 func (s *accounts) HashFor(account string) (encoded string, known bool) {

@@ -3,7 +3,6 @@ package access
 import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth/tlsid"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -82,6 +81,6 @@ func (h names) setUsername(cl *mqtt.Client, pk *packets.Connect, l *config.Liste
 }
 
 var (
-	_ mqtt.OnConnect                           = names{}
-	_ accessext.ClientIDReplacer[*mqtt.Client] = names{}
+	_ mqtt.OnConnect        = names{}
+	_ mqtt.ClientIDReplacer = names{}
 )

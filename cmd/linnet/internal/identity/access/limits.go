@@ -3,7 +3,6 @@ package access
 import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/limits"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt"
 )
@@ -17,7 +16,7 @@ func (a *Access) openLimits() (err error) {
 }
 
 func (a *policy) prepareLimits() (err error) {
-	a.limitHooks, a.applyLimits, err = accessext.Of(a.limits).Prepare(*limitOptions(a.config))
+	a.limitHooks, a.applyLimits, err = a.limits.Prepare(*limitOptions(a.config))
 	return err
 }
 

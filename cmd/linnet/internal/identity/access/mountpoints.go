@@ -2,7 +2,6 @@ package access
 
 import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -13,7 +12,7 @@ type mountPoints struct{ a *policy }
 // ID names the hook.
 func (mountPoints) ID() string { return "mount-points" }
 
-var _ hookext.Mounter[*mqtt.Client] = mountPoints{}
+var _ mqtt.Mounter = mountPoints{}
 
 // MountPoint is called by the server; see mqtt/namespace_connect.go. A placeholder without a value is refused,
 // since all such clients would share their topics, and so is one with a slash, which would reach another client's.

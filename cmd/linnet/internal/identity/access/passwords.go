@@ -13,7 +13,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/guard"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/adapt"
 )
@@ -119,7 +118,7 @@ func (p *passwords) Verify(account string, password []byte) (ok, known bool, err
 	return u.file.Verify(username, password)
 }
 
-var _ accessext.HashSource = (*passwords)(nil)
+var _ guard.HashPredictor = (*passwords)(nil)
 
 // HashFor returns the hash that Verify would compute, for the cluster node that has accepted the client.
 func (p *passwords) HashFor(account string) (encoded string, known bool) {
@@ -301,4 +300,11 @@ var (
 	_ auth.Foreteller    = (*passwords)(nil)
 	_ auth.Reloader      = (*passwords)(nil)
 	_ guard.HashSource   = (*passwords)(nil)
+)
+
+// Package passwd imports neither of these.
+var (
+	_ auth.ReadOnlyUsers  = (*passwd.File)(nil)
+	_ auth.UserReloader   = (*passwd.File)(nil)
+	_ guard.HashPredictor = (*passwd.File)(nil)
 )

@@ -15,7 +15,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/guard"
 	"github.com/linnetmq/linnet/hooks/auth/jwt"
 	"github.com/linnetmq/linnet/hooks/emqx"
-	"github.com/linnetmq/linnet/internal/accessext"
 )
 
 // policy is access control for one configuration. It does not change once it is in effect. Consecutive policies
@@ -113,7 +112,7 @@ func (a *policy) openBackends(previous *policy) (err error) {
 func (a *policy) openRules(previous *policy) (err error) {
 	o := auth.Options{Sources: a.sources, Private: a.anonymous.private}
 	if len(a.sources) == 1 && !a.config.DefinesUsers() && !a.config.Access.Order.Given() {
-		a.explainer, err = accessext.Of(previous.explainer).Successor(o)
+		a.explainer, err = previous.explainer.Successor(o)
 		return err
 	}
 	o.Order, o.ReloadInterval, o.Logger, o.PartialSubscriptions = a.order(a.sources), filePollInterval, a.log, a.config.Access.PartialSubscriptions
@@ -134,7 +133,7 @@ func (a *policy) openRules(previous *policy) (err error) {
 	if a.guard != nil {
 		o.Guard = a.guard
 	}
-	a.rules, err = accessext.Of(previous.explainer).Successor(o)
+	a.rules, err = previous.explainer.Successor(o)
 	a.explainer = a.rules
 	return err
 }
@@ -165,22 +164,22 @@ func (a *policy) hooks(withEMQX bool) (all []any) {
 func (a *policy) activate() {
 	a.applyLimits()
 	for _, d := range a.databases {
-		setTiming, c := accessext.Of(d), a.config.Access.Directory(d.Name())
-		setTiming(c.Timeout, c.Refresh, c.AdmitKnown)
+		c := a.config.Access.Directory(d.Name())
+		d.SetTiming(c.Timeout, c.Refresh, c.AdmitKnown)
 	}
 	if a.userDB != nil {
 		a.userDB.SetPrivate(a.anonymous.private)
 	}
 	if a.config.Notices.Enabled {
-		accessext.Of(a.presence).SetOptions(a.presenceOptions())
+		a.presence.SetOptions(a.presenceOptions())
 	}
-	accessext.Of(a.explainer).Activate(a.server)
+	a.explainer.Activate(a.server)
 	a.current.Store(a)
 }
 
 // retire stops what the next policy does not use.
 func (a *policy) retire(next *policy) {
-	accessext.Of(a.explainer).Retire()
+	a.explainer.Retire()
 	a.stopBackends(next)
 	if a.passwords != nil {
 		a.passwords.forgetFilesNotIn(next.passwords)

@@ -17,7 +17,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/dynsec"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/pemfile"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/listeners"
@@ -214,7 +213,7 @@ func TestTokenWithAnOperatorsName(t *testing.T) {
 		b.put(&userdb.User{Name: "fay", Operator: operator, Disabled: operator, Rules: []userdb.Rule{{Allow: true, Action: userdb.All, Topic: "database"}}})
 		c := b.login("fay", tenantToken(`,"tenant":"a","acl":[{"permission":"allow","action":"publish","topic":"token"}]`))
 		for topic, want := range map[string]bool{"token": true, "common/fay": true, "file": !operator, "database": !operator} {
-			e, err := b.Explain(accessext.WithFullID(t.Context(), "@a/fay"), rest.AccessQuestion{Action: "publish", Topic: topic, ClientID: "fay", Username: "fay"})
+			e, err := b.Explain(t.Context(), rest.AccessQuestion{FullClientID: "@a/fay", Action: "publish", Topic: topic, ClientID: "fay", Username: "fay"})
 			if got := mayPublish(c, topic); got != want || (e.Decision == "allow") != want {
 				t.Errorf("operator %t, %s: allowed %t, explained %+v, %v", operator, topic, got, e, err)
 			}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/ldapauth"
-	"github.com/linnetmq/linnet/internal/accessext"
 )
 
 // Reload is a prepared change of access control. Call Import and Commit to apply it, and always call Release. An
@@ -137,7 +136,7 @@ func (a *policy) replace(previous *policy) error {
 	}
 	a.installed.Store(new(time.Now()))
 	if enabled := a.config.Notices.Enabled; enabled != previous.config.Notices.Enabled {
-		accessext.Of(a.presence).Track(enabled)
+		a.presence.Track(enabled)
 	}
 	a.Recheck()
 	a.warnOfExposedFiles()

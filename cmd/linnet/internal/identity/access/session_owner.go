@@ -11,12 +11,11 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-var _ accessext.OwnerChecker[*mqtt.Client] = lifecycle{}
+var _ mqtt.OwnerChecker = lifecycle{}
 
 // MayReplaceSession lets a device change its username if the old one protects nobody: no name is verified, or that
 // user does not exist. Otherwise it logs why, because the client is told nothing about the owner.

@@ -13,7 +13,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -23,7 +22,7 @@ import (
 
 // The notebooks that hold a deletion for each name.
 const (
-	deletedTenantsNotebook = hookext.DeletedTenantsNotebook
+	deletedTenantsNotebook = mqtt.DeletedTenantsNotebook
 	deletedUsersNotebook   = "deleted-users"
 )
 

@@ -7,7 +7,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
@@ -31,12 +30,12 @@ func (a *policy) trackedFiles() (all []trackedFile) {
 	}
 	if a.passwords != nil {
 		for _, u := range a.passwords.all {
-			add(trackedFile{config.GeneralPasswordFile, u.path, accessext.Of(u.file), textfile.Read, u.file.Reload})
+			add(trackedFile{config.GeneralPasswordFile, u.path, &u.file.Filter, textfile.Read, u.file.Reload})
 		}
 	}
 	if a.aclFiles != nil {
 		for _, f := range a.aclFiles.all {
-			add(trackedFile{"access.acl_file", f.Name(), accessext.Of(f), textfile.ReadUnchecked, func() error { return reloadACL(f) }})
+			add(trackedFile{"access.acl_file", f.Name(), &f.Filter, textfile.ReadUnchecked, func() error { return reloadACL(f) }})
 		}
 	}
 	return all

@@ -161,7 +161,7 @@ func (c *comparison) compareSample(ctx context.Context, username, clientID, filt
 // decide returns both decisions on a request. Only a dry run can see the import. The files are asked without one,
 // because explaining a decision would list all of their rules.
 func (c *comparison) decide(ctx context.Context, r *auth.Request) (before, after bool, err error) {
-	newClient := func() *mqtt.Client { return c.before.dryRunner.NewClient(r.ClientID, r.Username, "") }
+	newClient := func() *mqtt.Client { return c.before.server.DryRun().NewClient(r.ClientID, r.Username, "") }
 	cl := newClient()
 	result := c.after.explainer.DryRun(ctx, cl, r)
 	before, after = c.before.allows(newClient(), r), c.after.allows(cl, r)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -17,8 +16,8 @@ import (
 type builtInUsers struct{ db *userdb.DB }
 
 var (
-	_ accessext.UserFinder[*rest.User] = builtInUsers{}
-	_ restext.ReadOnlySetter           = builtInUsers{}
+	_ rest.UserFinder        = builtInUsers{}
+	_ restext.ReadOnlySetter = builtInUsers{}
 )
 
 // Find returns a user, or nil.

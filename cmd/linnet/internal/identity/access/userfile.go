@@ -8,7 +8,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -72,7 +71,7 @@ func (c currentUsers) List() ([]rest.User, error) { return withUsers(c, rest.Use
 // Find returns a user, or nil.
 func (c currentUsers) Find(username string) (*rest.User, error) {
 	return withUsers(c, func(users rest.UserFile) (*rest.User, error) {
-		if finder, ok := users.(accessext.UserFinder[*rest.User]); ok {
+		if finder, ok := users.(rest.UserFinder); ok {
 			return finder.Find(username)
 		}
 		all, err := users.List()
@@ -99,6 +98,6 @@ func (c currentUsers) Delete(username string) (found bool, err error) {
 }
 
 var (
-	_ accessext.UserFinder[*rest.User] = currentUsers{}
-	_ restext.ReadOnlySetter           = currentUsers{}
+	_ rest.UserFinder        = currentUsers{}
+	_ restext.ReadOnlySetter = currentUsers{}
 )

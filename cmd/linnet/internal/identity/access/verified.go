@@ -1,14 +1,11 @@
 package access
 
-import (
-	"github.com/linnetmq/linnet/hooks/auth/verified"
-	"github.com/linnetmq/linnet/internal/accessext"
-)
+import "github.com/linnetmq/linnet/hooks/auth/verified"
 
 // openVerified creates the persistent cache of verified passwords. It is off until a policy gives it a key.
 func (a *Access) openVerified() (err error) {
 	if a.verified, err = verified.New(make([]byte, verified.MinimumKey), a.log); err == nil {
-		accessext.Of(a.verified).SetKey(nil)
+		a.verified.SetKey(nil)
 	}
 	return err
 }
@@ -28,4 +25,4 @@ func (a *policy) readRememberKey() error {
 	return nil
 }
 
-func (a *policy) useRememberKey() { accessext.Of(a.verified).SetKey(a.rememberKey) }
+func (a *policy) useRememberKey() { a.verified.SetKey(a.rememberKey) }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth/tlsid"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -60,8 +59,8 @@ func (s *Set) CheckDates(listener string, state *tls.ConnectionState, now time.T
 }
 
 var (
-	_ hookext.Attacher[*mqtt.Server] = (*revocations)(nil)
-	_ hookext.Stopper                = (*revocations)(nil)
+	_ mqtt.Attacher = (*revocations)(nil)
+	_ mqtt.Stopper  = (*revocations)(nil)
 )
 
 // Attach starts watching the files.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -67,7 +66,7 @@ func (*API) ID() string { return "dynamic-security" }
 // CommandTopics tells the server which messages to pass to RunCommand, and where to publish the responses.
 func (*API) CommandTopics() (command, response string) { return Topic, ResponseTopic }
 
-var _ hookext.CommandRunner[*mqtt.Client] = (*API)(nil)
+var _ mqtt.CommandRunner = (*API)(nil)
 
 // RunCommand runs the commands of a message that the ACL allows. The server calls done, if it is not nil, after
 // it has published the response.

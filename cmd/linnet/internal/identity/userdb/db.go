@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -92,7 +91,7 @@ func Open(server *mqtt.Server, o Options) (*DB, error) {
 	return db, nil
 }
 
-var _ hookext.Stopper = (*DB)(nil)
+var _ mqtt.Stopper = (*DB)(nil)
 
 // Stop ends the background work. Later changes fail with mqtt.ErrServerClosed.
 func (db *DB) Stop() error {

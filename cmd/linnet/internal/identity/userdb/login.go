@@ -11,7 +11,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/guard"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -172,7 +171,7 @@ func (p Passwords) Verify(account string, password []byte) (ok, known bool, err 
 	return stored.Matches(password) && known, known, nil
 }
 
-var _ accessext.HashSource = Passwords{}
+var _ guard.HashPredictor = Passwords{}
 
 // HashFor returns the hash that Verify would compute, or "" if only Verify can tell the result.
 func (p Passwords) HashFor(account string) (encoded string, known bool) {

@@ -7,9 +7,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/payload"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest"
 )
 
 // birthsBucket holds the records of payload.Births.
@@ -54,12 +55,14 @@ func AddBirths(srv *mqtt.Server, d *payload.Decoder, certificates bool, log *slo
 func (*Births) ID() string { return "sparkplug-births" }
 
 var (
-	_ hookext.Stopper       = (*Births)(nil)
-	_ hookext.BirthRecorder = (*Births)(nil)
+	_ mqtt.Stopper       = (*Births)(nil)
+	_ mqtt.BirthRecorder = (*Births)(nil)
 )
 
 // RecordSparkplug is called by the server, see mqtt/sparkplug.go.
-func (hook *Births) RecordSparkplug(a payload.Arrival) { hook.births.Record(a) }
+func (hook *Births) RecordSparkplug(a mqtt.SparkplugArrival) {
+	hook.births.Record(payload.Arrival(a))
+}
 
 // OnStarting imports the births that an earlier release received, from the retained certificates.
 func (hook *Births) OnStarting() {
@@ -124,4 +127,9 @@ func (hook *Births) Collect(c chan<- prometheus.Metric) {
 var (
 	_ mqtt.OnStarting      = (*Births)(nil)
 	_ prometheus.Collector = (*Births)(nil)
+)
+
+var (
+	_ bridge.TimedFormats = (*payload.Decoder)(nil)
+	_ rest.TimedPayloads  = (*payload.Decoder)(nil)
 )

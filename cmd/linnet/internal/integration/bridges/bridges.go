@@ -9,7 +9,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/payload"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
@@ -97,7 +96,7 @@ func bridgeOptions(b *config.Bridge, create targetFactory, log *slog.Logger) (br
 	if o.Target, err = create(b, log); err != nil {
 		return o, err
 	}
-	if t, ok := o.Target.(hookext.BrokerTarget); ok {
+	if t, ok := o.Target.(bridge.BrokerTarget); ok {
 		o.Filters = t.Filters()
 	}
 	if settings := b.HTTP; b.Target() == "http" {

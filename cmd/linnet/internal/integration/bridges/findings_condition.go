@@ -6,8 +6,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
 )
@@ -27,26 +25,21 @@ func followsMessages(r *config.Rule) bool {
 	return t != nil && t.FollowsCondition() && r.Silence == 0
 }
 
-// ProbeAlarm returns the hookext.Probes of an alarm that follows messages. Without skipMissing, it shows how release 0.7 decided.
-func ProbeAlarm(r *config.Rule, skipMissing bool) []hookext.Probe {
+// probeAlarm returns the rules.Probes of an alarm that follows messages.
+func probeAlarm(r *config.Rule) []rules.Probe {
 	if !followsMessages(r) {
 		return nil
 	}
-	emptyTables := &rules.Sources{Lookup: func(string, string) ([]byte, error) { return nil, nil }}
-	o := rules.Options{When: r.When, Sources: emptyTables, SkipMissingFields: skipMissing}
+	o := rules.Options{When: r.When, SkipMissingFields: true}
 	if r.When == "" {
 		o.Split = r.Split
 	}
-	rule, err := rules.New(o)
-	if err != nil {
-		return nil // validation reports it
-	}
-	return accessext.Of[hookext.Probes](rule)()
+	return rules.Probes(o)
 }
 
 // AlarmAdvice is config.Rule.AlarmAdvice, and also shows an incomplete message that resolves the alarm.
 func AlarmAdvice(r *config.Rule) (advice string, serious bool) {
-	for _, p := range ProbeAlarm(r, true) {
+	for _, p := range probeAlarm(r) {
 		if !p.Unmet {
 			continue
 		}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -41,9 +40,9 @@ func (fs *findings) load(book *mqtt.Notebook, log *slog.Logger) {
 }
 
 var (
-	_ hookext.Identifier             = (*findings)(nil)
-	_ hookext.Attacher[*mqtt.Server] = (*findings)(nil)
-	_ hookext.Stopper                = (*findings)(nil)
+	_ mqtt.Identifier = (*findings)(nil)
+	_ mqtt.Attacher   = (*findings)(nil)
+	_ mqtt.Stopper    = (*findings)(nil)
 )
 
 // ID returns the hook's ID.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -30,16 +30,16 @@ func (s *newStore) alarms() []rest.Alarm {
 	}}
 }
 
-// HasNewStore implements hookext.NewStoreReporter.
+// HasNewStore implements bridge.NewStoreReporter.
 func (l *watchedLink) HasNewStore() bool {
 	return l.target.newStore.beganEmpty
 }
 
-// ReportNoSubscriber implements hookext.NewStoreReporter.
+// ReportNoSubscriber implements bridge.NewStoreReporter.
 func (l *watchedLink) ReportNoSubscriber() {
 	now := time.Now()
 	l.target.newStore.lost.Add(1)
 	l.target.newStore.lastLoss.Store(&now)
 }
 
-var _ hookext.NewStoreReporter = (*watchedLink)(nil)
+var _ bridge.NewStoreReporter = (*watchedLink)(nil)

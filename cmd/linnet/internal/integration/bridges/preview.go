@@ -11,7 +11,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/apitypes"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/preview"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt/ruleview"
@@ -42,7 +41,7 @@ func (set *Set) NewPreviewer(b *config.Bridge) (*Previewer, error) {
 	if p.convert == nil {
 		return nil, fmt.Errorf("the %s target has no preview", b.Target())
 	}
-	if t, ok := target.(hookext.BrokerTarget); ok {
+	if t, ok := target.(bridge.BrokerTarget); ok {
 		p.Filters = t.Filters()
 	}
 	for _, template := range b.Templates() {

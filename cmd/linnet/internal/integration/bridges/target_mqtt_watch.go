@@ -8,7 +8,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	remote "github.com/linnetmq/linnet/hooks/bridge/broker"
 	"github.com/linnetmq/linnet/internal/blame"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -58,12 +57,12 @@ func (l *watchedLink) EndOutage() time.Time {
 	return s.since
 }
 
-// KeepsBacklog implements hookext.BacklogKeeper.
+// KeepsBacklog implements bridge.BacklogKeeper.
 func (l *watchedLink) KeepsBacklog(received time.Time) bool {
 	return !received.After(*l.target.upgraded)
 }
 
-var _ hookext.BacklogKeeper = (*watchedLink)(nil)
+var _ bridge.BacklogKeeper = (*watchedLink)(nil)
 
 // Down implements bridge.Link.
 func (l *watchedLink) Down(err error) {
@@ -84,10 +83,10 @@ func (l *watchedLink) Destinations() *blame.Record { return blame.Of(l.Link) }
 // PublishRedelivered passes the DUP flag on, so that a purge does not take the message for a new one.
 func (l *watchedLink) PublishRedelivered(pk *packets.Publish, done func(error)) {
 	publish := l.Publish
-	if link, ok := l.Link.(hookext.RedeliveryLink); ok {
+	if link, ok := l.Link.(bridge.RedeliveryLink); ok {
 		publish = link.PublishRedelivered
 	}
 	publish(pk, done)
 }
 
-var _ hookext.RedeliveryLink = (*watchedLink)(nil)
+var _ bridge.RedeliveryLink = (*watchedLink)(nil)

@@ -13,8 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -30,7 +28,6 @@ type Fleet struct {
 
 	server *mqtt.Server
 	book   *mqtt.Notebook
-	access accessext.DryRunner[*mqtt.Client]
 	known  knownSet
 
 	logins, handshakes, subscriptions, violations streaks
@@ -192,7 +189,7 @@ func (f *Fleet) OnDisconnect(c *mqtt.Client, err error, _ bool) {
 // isListenerRemoved reports whether a client has lost its listener, as when a reload changes the port. Such a client is
 // expected to return. Its Reason Code is the same as for a kick.
 func isListenerRemoved(err error) bool {
-	return errors.Is(err, hookext.ErrListenerRemoved)
+	return errors.Is(err, mqtt.ErrListenerRemoved)
 }
 
 // Sources returns the sources of the hook's alarms.

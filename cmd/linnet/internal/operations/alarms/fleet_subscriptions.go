@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
@@ -77,9 +76,6 @@ type revocationScan struct {
 	clients  atomic.Pointer[[]string]
 }
 
-// AttachDryRunner receives the server's access checks.
-func (f *Fleet) AttachDryRunner(d accessext.DryRunner[*mqtt.Client]) { f.access = d }
-
 // findRevoked checks one page of subscriptions while the ACL keeps withholding deliveries. It stays on a page that has
 // revoked ones. Unless a large share of all deliveries is withheld, it checks only filters with few subscribers.
 func (f *Fleet) findRevoked(ctx context.Context) {
@@ -104,7 +100,7 @@ func (f *Fleet) findRevoked(ctx context.Context) {
 		if widespread == 0 && !f.isDeprivedAmongFew(sub, subscribers) {
 			continue
 		}
-		if local, ok := c.Namespace().Local(sub.Filter); ok && errors.Is(f.access.Check(c, accessext.Subscribe, local), packets.ErrNotAuthorized) {
+		if local, ok := c.Namespace().Local(sub.Filter); ok && errors.Is(f.server.DryRun().Check(c, mqtt.ActionSubscribe, local), packets.ErrNotAuthorized) {
 			clients = append(clients, sub.ClientID)
 		}
 	}
@@ -129,13 +125,12 @@ func (f *Fleet) isDeprivedAmongFew(sub *mqtt.SubscriptionInfo, subscribers map[s
 // forgetRestored forgets the refusals of subscriptions that work again.
 func (f *Fleet) forgetRestored(ctx context.Context) {
 	for _, s := range f.subscriptions.find(func(*streak) bool { return true }) {
-		if c, ok := f.server.Client(s.subject); ok && ctx.Err() == nil && f.access.HasWorkingSubscription(s.subject, s.detail) {
+		if c, ok := f.server.Client(s.subject); ok && ctx.Err() == nil && f.server.DryRun().HasWorkingSubscription(s.subject, s.detail) {
 			f.subscriptions.succeed(subscriptionKey(c, s.detail))
 		}
 	}
 }
 
 var (
-	_ mqtt.OnSubscribed                  = (*Fleet)(nil)
-	_ accessext.DryRunHook[*mqtt.Client] = (*Fleet)(nil)
+	_ mqtt.OnSubscribed = (*Fleet)(nil)
 )

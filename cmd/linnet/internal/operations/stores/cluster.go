@@ -13,7 +13,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -35,17 +34,17 @@ func OpenReplicated(open func() (kv.KV, error), generation uint64, cfg *config.C
 func endEpochIfForced(s *storage.Store, generation uint64) error {
 	const key = "generation"
 	recorded, current := "0", strconv.FormatUint(generation, 10)
-	err := s.Notes(hookext.EpochNotebook, key, key+"\x00", func(_ string, value []byte) bool {
+	err := s.Notes(mqtt.EpochNotebook, key, key+"\x00", func(_ string, value []byte) bool {
 		recorded = string(value)
 		return false
 	})
 	if err != nil || recorded == current {
 		return err
 	}
-	if err := commitNotes(s, func(tx mqtt.NoteTx) { tx.DeleteNotes(hookext.EpochNotebook, "", "") }); err != nil {
+	if err := commitNotes(s, func(tx mqtt.NoteTx) { tx.DeleteNotes(mqtt.EpochNotebook, "", "") }); err != nil {
 		return err
 	}
-	err = commitNotes(s, func(tx mqtt.NoteTx) { tx.PutNote(hookext.EpochNotebook, mqtt.Note{Key: key, Value: []byte(current)}) })
+	err = commitNotes(s, func(tx mqtt.NoteTx) { tx.PutNote(mqtt.EpochNotebook, mqtt.Note{Key: key, Value: []byte(current)}) })
 	if errors.Is(err, mqtt.ErrStoreFull) { // it must open to drain, and the next leader ends the epoch again
 		return nil
 	}
@@ -75,7 +74,7 @@ func CopyForCluster(cfg *config.Config, replica string, log *slog.Logger) error 
 	if err != nil {
 		return existing.WithRemedy(err)
 	}
-	if hookext.HasMarker(store) { // the copy will not have it
+	if kv.HasMarker(store) { // the copy will not have it
 		err = storage.MarkRestored(store)
 	}
 	part := replica + ".part" // the cluster removes leftovers with this suffix

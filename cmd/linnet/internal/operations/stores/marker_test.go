@@ -6,7 +6,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 func TestMarkerSurvivesARestart(t *testing.T) {
@@ -18,8 +17,8 @@ func TestMarkerSurvivesARestart(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := hookext.HasMarker(s)
-			if err := errors.Join(hookext.SetMarker(s, !want), s.Close()); err != nil || got != want {
+			got := s.HasMarker()
+			if err := errors.Join(s.SetMarker(!want), s.Close()); err != nil || got != want {
 				t.Errorf("%s: the marker is %t, want %t: %v", name, got, want, err)
 			}
 		}

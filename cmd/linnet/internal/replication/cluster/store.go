@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // store is the replicated store, open for one term.
@@ -151,7 +150,7 @@ func (s *store) Stats() kv.Stats { return s.term.node.state.current().Stats() }
 // FreeSpace implements kv.FreeSpacer, for this node.
 func (s *store) FreeSpace() (uint64, error) { return s.term.node.state.current().FreeSpace() }
 
-var _ hookext.RangeDeleter = (*store)(nil)
+var _ kv.RangeDeleter = (*store)(nil)
 
 // DeletesRanges returns true, as the replicas do.
 func (s *store) DeletesRanges() bool { return true }

@@ -16,6 +16,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
+	"github.com/linnetmq/linnet/hooks/auth/guard"
+	"github.com/linnetmq/linnet/internal/edge"
 	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
@@ -184,3 +186,5 @@ func (e *Edge) Leave() {
 	e.node.Close()
 	e.wait()
 }
+
+var _ guard.RemoteHasher = (*edge.Stream)(nil)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt"
@@ -89,7 +88,7 @@ func (c *Configuration) Manage(o *rest.Options, reload func()) {
 // searchableUsers is what package access provides: the password file, or else the user database.
 type searchableUsers interface {
 	rest.UserFile
-	accessext.UserFinder[*rest.User]
+	rest.UserFinder
 }
 
 // sharedUsers is a password file whose changes are committed.

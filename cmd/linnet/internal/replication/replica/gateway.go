@@ -15,7 +15,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/acme"
 	"github.com/linnetmq/linnet/internal/datagram"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
@@ -139,7 +138,7 @@ func (b *binding) listen(o *Listeners, wanted *config.Listener, api *followerAPI
 			return err
 		}
 	}
-	if asker, asks := l.(hookext.PortAdvisor); asks {
+	if asker, asks := l.(mqtt.PortAdvisor); asks {
 		asker.KnowPorts(func(protocol string) string { return portOf(o.Config, protocol) })
 	}
 	if err := l.Listen(o.Log); err != nil {

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/internal/errinfo"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
@@ -33,7 +33,7 @@ func ReserveAddresses(current, next *config.Config, sockets *listeners.Sockets) 
 		if err == nil || errors.Is(err, syserr.EADDRINUSE) && next.IsOptional(wanted) {
 			continue
 		}
-		if _, named := errors.AsType[*hookext.ListenerError](err); !named {
+		if _, named := errors.AsType[*errinfo.ListenerError](err); !named {
 			err = fmt.Errorf("listener %s: %w", wanted.ID, err)
 		}
 		errs = append(errs, err)

@@ -1,9 +1,4 @@
-package hookext
-
-import "github.com/linnetmq/linnet/packets"
-
-// ErrListenerRemoved is why the clients of a removed listener are disconnected.
-var ErrListenerRemoved error = &packets.Error{Code: packets.ErrAdministrativeAction, Detail: "the listener was removed"}
+package errinfo
 
 // ListenerError is an error that names its listener, so that callers need not.
 type ListenerError struct {

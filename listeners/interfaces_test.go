@@ -1,0 +1,6 @@
+package listeners
+
+import "github.com/linnetmq/linnet/mqtt"
+
+// The package does not import mqtt, so its guards are here.
+var _ mqtt.PortAdvisor = (*acceptor)(nil)
