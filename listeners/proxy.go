@@ -11,7 +11,6 @@ import (
 
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/loopback"
-	"github.com/linnetmq/linnet/internal/proxyproto"
 )
 
 // The PROXY protocol lets a load balancer report a client's real address in a header that precedes all other
@@ -62,10 +61,10 @@ func (c *ProxyConn) NetConn() net.Conn { return c.Conn }
 // header is read to its exact end, so it is safe to read from NetConn directly.
 func (c *ProxyConn) Buffered() []byte { return nil }
 
-func init() {
-	proxyproto.Accept = func(conn net.Conn, trusted []netip.Prefix, timeout time.Duration) (net.Conn, error) {
-		return (&preparation{proxy: &proxyPolicy{trusted: trusted}, timeout: timeout}).run(conn)
-	}
+// AcceptProxied checks that the peer is trusted, reads its PROXY protocol header, and returns a connection with the
+// client's address. It does not close conn.
+func AcceptProxied(conn net.Conn, trusted []netip.Prefix, timeout time.Duration) (net.Conn, error) {
+	return (&preparation{proxy: &proxyPolicy{trusted: trusted}, timeout: timeout}).run(conn)
 }
 
 // proxyPolicy decides whose PROXY headers are trusted.

@@ -71,3 +71,13 @@ type InboundQueue interface {
 	// CountUndelivered counts an inbound message as dropped: as expired for ErrExpired, and otherwise as refused.
 	CountUndelivered(topic string, why error)
 }
+
+// Previewer is a Target that can show what it would send.
+type Previewer interface {
+	// Preview converts a message as sending it would, and has no side effects. An error means that the message would be
+	// dead-lettered.
+	Preview(m *Message) ([]PreviewPart, error)
+}
+
+// PreviewPart is one part of what a target would send, such as the URL or the body of a request.
+type PreviewPart struct{ Name, Value string }

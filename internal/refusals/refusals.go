@@ -1,5 +1,4 @@
-// Package refusals lets the binary observe the connections that a listener refuses before their CONNECT, as in a failed TLS
-// handshake, without adding to the listeners' public API.
+// Package refusals reports the connections that a listener refuses before their CONNECT, as in a failed TLS handshake.
 package refusals
 
 import "net"
@@ -10,13 +9,11 @@ type Observer func(remote net.Addr, err error)
 // Reporter is embedded in a listener.
 type Reporter struct{ observer Observer }
 
-func (r *Reporter) reporter() *Reporter { return r }
-
 // Listener is a listener that embeds a Reporter.
-type Listener interface{ reporter() *Reporter }
+type Listener interface{ ObserveRefusals(Observer) }
 
-// Observe sets the observer of a listener that does not serve yet.
-func Observe(l Listener, o Observer) { l.reporter().observer = o }
+// ObserveRefusals sets the observer of a listener that does not serve yet.
+func (r *Reporter) ObserveRefusals(o Observer) { r.observer = o }
 
 // Report calls the observer, if there is one.
 func Report(r *Reporter, remote net.Addr, err error) {

@@ -369,7 +369,7 @@ func TestDTLS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, Options{TLSConfig: &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return config, nil }}})
 		var reported atomic.Pointer[x509.Certificate]
-		refusals.Observe(w.listener, func(_ net.Addr, err error) { reported.Store(refusals.Certificate(err)) })
+		w.listener.ObserveRefusals(func(_ net.Addr, err error) { reported.Store(refusals.Certificate(err)) })
 		dial := func(address string, cert *testcert.Certificate) (*peer, error) {
 			conn, err := dtls.ClientWithOptions(w.network.Open(address), brokerAddress, dtls.WithRootCAs(authority.Pool()), dtls.WithServerName("broker"),
 				dtls.WithGetClientCertificate(func(*dtls.CertificateRequestInfo) (*tls.Certificate, error) { return new(cert.TLS()), nil }))

@@ -35,8 +35,6 @@ import (
 
 // Target is a bridge.Target that connects to another MQTT broker. Create one with New.
 type Target struct {
-	previewHolder
-
 	o       Options
 	servers []client.Target
 	out, in []mapping
@@ -116,7 +114,6 @@ func New(o Options) (*Target, error) {
 		t.sessions = append(t.sessions, newSession())
 	}
 	t.handshakes, t.twoWay = make([]handshake, len(t.servers)), slices.ContainsFunc(t.in, t.isTwoWay)
-	t.enablePreview()
 	return t, nil
 }
 

@@ -1,19 +1,13 @@
 package file
 
-import (
-	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/preview"
-)
+import "github.com/linnetmq/linnet/hooks/bridge"
 
-// previewHolder lets Target embed a preview.Holder as an unexported field.
-type previewHolder = preview.Holder[*bridge.Message]
+var _ bridge.Previewer = (*Target)(nil)
 
-func (t *Target) enablePreview() { t.previewHolder = preview.Hold(t.preview) }
-
-// preview implements preview.Func.
-func (t *Target) preview(m *bridge.Message) ([]preview.Part, error) {
+// Preview implements bridge.Previewer.
+func (t *Target) Preview(m *bridge.Message) ([]bridge.PreviewPart, error) {
 	if err := bridge.CheckPayload(m, t.name, t.line); err != nil {
 		return nil, err
 	}
-	return []preview.Part{{Name: "File name", Value: t.name.Text(m)}, {Name: "Line", Value: string(t.lineOf(m))}}, nil
+	return []bridge.PreviewPart{{Name: "File name", Value: t.name.Text(m)}, {Name: "Line", Value: string(t.lineOf(m))}}, nil
 }

@@ -19,8 +19,6 @@ import (
 
 // Target writes a line for each message. Create one with New.
 type Target struct {
-	previewHolder
-
 	name, line *bridge.Template // line may be nil
 	files      files
 	link       bridge.Link
@@ -45,7 +43,6 @@ func New(o Options) (*Target, error) {
 		return nil, fmt.Errorf("file: %w", err)
 	}
 	t.queue = batch.New(batch.Options{Size: batchSize, Bytes: batchBytes, Deliver: t.deliver, Check: t.check})
-	t.enablePreview()
 	return t, nil
 }
 

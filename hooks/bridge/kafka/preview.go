@@ -1,20 +1,14 @@
 package kafka
 
-import (
-	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/preview"
-)
+import "github.com/linnetmq/linnet/hooks/bridge"
 
-// previewHolder lets Target embed a preview.Holder as an unexported field.
-type previewHolder = preview.Holder[*bridge.Message]
+var _ bridge.Previewer = (*Target)(nil)
 
-func (t *Target) enablePreview() { t.previewHolder = preview.Hold(t.preview) }
-
-// preview implements preview.Func.
-func (t *Target) preview(m *bridge.Message) ([]preview.Part, error) {
+// Preview implements bridge.Previewer.
+func (t *Target) Preview(m *bridge.Message) ([]bridge.PreviewPart, error) {
 	r, err := t.record(m)
 	if err != nil {
 		return nil, err
 	}
-	return []preview.Part{{Name: "Topic", Value: r.Topic}, {Name: "Key", Value: string(r.Key)}, {Name: "Value", Value: string(r.Value)}}, nil
+	return []bridge.PreviewPart{{Name: "Topic", Value: r.Topic}, {Name: "Key", Value: string(r.Key)}, {Name: "Value", Value: string(r.Value)}}, nil
 }

@@ -27,8 +27,6 @@ import (
 
 // Target forwards messages to Kafka. Create one with New. done must not call Send, which may wait for it.
 type Target struct {
-	previewHolder
-
 	options      []kgo.Opt
 	tls          *tls.Config
 	encoder      *encoder
@@ -94,7 +92,6 @@ func New(o Options) (*Target, error) {
 		linger: o.Linger, dials: dials{changed: make(chan struct{}, 1)}, failureWake: make(chan struct{}, 1), failedKeys: map[orderKey]struct{}{}, refused: map[string]bool{},
 	}
 	t.change.L = &t.mu
-	t.enablePreview()
 	return t, nil
 }
 

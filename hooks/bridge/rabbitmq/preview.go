@@ -1,20 +1,14 @@
 package rabbitmq
 
-import (
-	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/preview"
-)
+import "github.com/linnetmq/linnet/hooks/bridge"
 
-// previewHolder lets Target embed a preview.Holder as an unexported field.
-type previewHolder = preview.Holder[*bridge.Message]
+var _ bridge.Previewer = (*Target)(nil)
 
-func (t *Target) enablePreview() { t.previewHolder = preview.Hold(t.preview) }
-
-// preview implements preview.Func.
-func (t *Target) preview(m *bridge.Message) ([]preview.Part, error) {
+// Preview implements bridge.Previewer.
+func (t *Target) Preview(m *bridge.Message) ([]bridge.PreviewPart, error) {
 	s, err := t.encoder.encode(m)
 	if err != nil {
 		return nil, err
 	}
-	return []preview.Part{{Name: "Exchange", Value: t.options.Exchange}, {Name: "Routing key", Value: s.key}, {Name: "Body", Value: string(s.publishing.Body)}}, nil
+	return []bridge.PreviewPart{{Name: "Exchange", Value: t.options.Exchange}, {Name: "Routing key", Value: s.key}, {Name: "Body", Value: string(s.publishing.Body)}}, nil
 }

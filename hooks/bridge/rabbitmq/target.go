@@ -15,8 +15,6 @@ import (
 
 // Target forwards messages to RabbitMQ. Create one with New.
 type Target struct {
-	previewHolder
-
 	options Options
 	encoder *encoder
 	keys    *blame.Destinations
@@ -45,7 +43,6 @@ func New(o Options) (*Target, error) {
 	o.VirtualHost = cmp.Or(o.VirtualHost, "/") //arch:ok RabbitMQ's name for its first one
 	t := &Target{options: o, encoder: e, inbox: make(chan *outbound), stopping: make(chan struct{}), id: rand.Text()[:12]}
 	t.refusedKeys, t.refusedSize = map[string]struct{}{}, math.MaxInt
-	t.enablePreview()
 	return t, nil
 }
 

@@ -1,21 +1,15 @@
 package rocketmq
 
-import (
-	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/preview"
-)
+import "github.com/linnetmq/linnet/hooks/bridge"
 
-// previewHolder lets Target embed a preview.Holder as an unexported field.
-type previewHolder = preview.Holder[*bridge.Message]
+var _ bridge.Previewer = (*Target)(nil)
 
-func (t *Target) enablePreview() { t.previewHolder = preview.Hold(t.preview) }
-
-// preview implements preview.Func.
-func (t *Target) preview(m *bridge.Message) ([]preview.Part, error) {
+// Preview implements bridge.Previewer.
+func (t *Target) Preview(m *bridge.Message) ([]bridge.PreviewPart, error) {
 	e := t.encoder
 	if err := bridge.CheckPayload(m, e.topic, e.group, e.tag, e.keys, e.payload); err != nil {
 		return nil, err
 	}
 	s := t.encode(m)
-	return []preview.Part{{Name: "Topic", Value: s.topic}, {Name: "Message group", Value: s.group}, {Name: "Body", Value: string(s.body)}}, nil
+	return []bridge.PreviewPart{{Name: "Topic", Value: s.topic}, {Name: "Message group", Value: s.group}, {Name: "Body", Value: string(s.body)}}, nil
 }

@@ -15,8 +15,6 @@ import (
 
 // Target forwards messages to RocketMQ. Create one with New.
 type Target struct {
-	previewHolder
-
 	options  Options
 	encoder  *encoder
 	clientID string
@@ -48,7 +46,6 @@ func New(o Options) (*Target, error) {
 	_, _ = rand.Read(t.id[:]) // it never fails
 	t.host, _ = os.Hostname() // informational only
 	t.init()
-	t.enablePreview()
 	return t, nil
 }
 

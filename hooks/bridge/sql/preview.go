@@ -7,16 +7,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/preview"
 )
 
-// previewHolder lets Target embed a preview.Holder as an unexported field.
-type previewHolder = preview.Holder[*bridge.Message]
+var _ bridge.Previewer = (*Target)(nil)
 
-func (t *Target) enablePreview() { t.previewHolder = preview.Hold(t.preview) }
-
-// preview implements preview.Func.
-func (t *Target) preview(m *bridge.Message) ([]preview.Part, error) {
+// Preview implements bridge.Previewer.
+func (t *Target) Preview(m *bridge.Message) ([]bridge.PreviewPart, error) {
 	s := t.statement
 	if err := bridge.CheckPayload(m, s.template); err != nil {
 		return nil, err
@@ -25,7 +21,7 @@ func (t *Target) preview(m *bridge.Message) ([]preview.Part, error) {
 	for i := range s.values {
 		text.WriteString(s.literals[i] + displayedParameter(s.values[i].Of(m)))
 	}
-	return []preview.Part{{Name: "Statement", Value: text.String() + s.literals[len(s.values)]}}, nil
+	return []bridge.PreviewPart{{Name: "Statement", Value: text.String() + s.literals[len(s.values)]}}, nil
 }
 
 // displayedParameter formats a parameter like an SQL literal. The result is never sent to a database.

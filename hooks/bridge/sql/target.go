@@ -15,8 +15,6 @@ import (
 
 // Target writes a row for each message. Create one with New.
 type Target struct {
-	previewHolder
-
 	address     string
 	timeout     time.Duration
 	statement   *statement
@@ -75,7 +73,6 @@ func New(o Options) (*Target, error) {
 		o.BatchSize = defaultBatch
 	}
 	t.queue = batch.New(batch.Options{Size: min(o.BatchSize, db.maximumRows()), Bytes: batchBytes, Deliver: t.deliver, Check: t.check})
-	t.enablePreview()
 	return t, nil
 }
 

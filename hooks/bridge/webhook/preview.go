@@ -5,16 +5,12 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/eventpost"
-	"github.com/linnetmq/linnet/internal/preview"
 )
 
-// previewHolder lets Target embed a preview.Holder as an unexported field.
-type previewHolder = preview.Holder[*bridge.Message]
+var _ bridge.Previewer = (*Target)(nil)
 
-func (t *Target) enablePreview() { t.previewHolder = preview.Hold(t.preview) }
-
-// preview implements preview.Func.
-func (t *Target) preview(m *bridge.Message) ([]preview.Part, error) {
+// Preview implements bridge.Previewer.
+func (t *Target) Preview(m *bridge.Message) ([]bridge.PreviewPart, error) {
 	event := eventpost.Event{Notice: m.Notice()}
 	if t.form != nil {
 		p, err := t.form.partOf(m)
@@ -29,7 +25,7 @@ func (t *Target) preview(m *bridge.Message) ([]preview.Part, error) {
 	}
 	var headers strings.Builder
 	err = r.Header.Write(&headers)
-	return []preview.Part{
+	return []bridge.PreviewPart{
 		{Name: "Request", Value: r.Method + " " + r.URL},
 		{Name: "Headers", Value: strings.TrimSpace(strings.ReplaceAll(headers.String(), "\r", ""))},
 		{Name: "Body", Value: string(r.Body)},

@@ -17,8 +17,6 @@ import (
 
 // Target sends messages and events one request at a time, so that they arrive in order. Create one with New.
 type Target struct {
-	previewHolder
-
 	sender *eventpost.Sender
 	form   *form             // nil: the webhook format
 	own    []*http.Transport // to be closed
@@ -36,7 +34,6 @@ func New(o Options) (*Target, error) {
 	if err != nil {
 		return nil, fmt.Errorf("webhook: %w", err)
 	}
-	t.enablePreview()
 	return t, nil
 }
 

@@ -57,7 +57,7 @@ func (h *handshakes) onFailure(o restext.HandshakeObserver) {
 // observe passes the failures of a listener that does not serve yet to the observers.
 func (h *handshakes) observe(wanted *config.Listener, l mqtt.Listener) {
 	if reports, ok := l.(refusals.Listener); ok && wanted.ForClients() {
-		refusals.Observe(reports, func(remote net.Addr, err error) { h.failed(l.ID(), remote, err) })
+		reports.ObserveRefusals(func(remote net.Addr, err error) { h.failed(l.ID(), remote, err) })
 	}
 }
 

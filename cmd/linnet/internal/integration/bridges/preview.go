@@ -11,7 +11,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/apitypes"
-	"github.com/linnetmq/linnet/internal/preview"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt/ruleview"
 )
@@ -21,7 +20,7 @@ type Previewer struct {
 	// Filters select the messages that the bridge forwards. There are none if only rules or events feed it.
 	Filters []string
 
-	convert      preview.Func[*bridge.Message]
+	target       bridge.Previewer
 	placeholders []previewPlaceholder
 	formats      bridge.Formats
 }
@@ -37,10 +36,11 @@ func (set *Set) NewPreviewer(b *config.Bridge) (*Previewer, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Previewer{Filters: b.Filters, convert: preview.Of[*bridge.Message](target), formats: &set.formats}
-	if p.convert == nil {
+	previewer, ok := target.(bridge.Previewer)
+	if !ok {
 		return nil, fmt.Errorf("the %s target has no preview", b.Target())
 	}
+	p := &Previewer{Filters: b.Filters, target: previewer, formats: &set.formats}
 	if t, ok := target.(bridge.BrokerTarget); ok {
 		p.Filters = t.Filters()
 	}
@@ -80,7 +80,7 @@ func (p *Previewer) Output(written *rest.RuleMessage) apitypes.BridgeOutput {
 	}
 	var decoded lastMessage
 	bridge.Decoding(&decoded, p.formats).Send(m, nil)
-	parts, err := p.convert(decoded.message)
+	parts, err := p.target.Preview(decoded.message)
 	if err != nil {
 		out.Error = err.Error()
 		return out

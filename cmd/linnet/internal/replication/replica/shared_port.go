@@ -13,7 +13,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/conninfo"
-	"github.com/linnetmq/linnet/internal/proxyproto"
+	"github.com/linnetmq/linnet/listeners"
 )
 
 // maxPeekBytes bounds the request header that a node reads itself.
@@ -83,7 +83,7 @@ func acceptProxy(l *config.Listener, conn net.Conn) (net.Conn, error) {
 	}
 	trusted, err := l.TrustedProxies()
 	if err == nil {
-		conn, err = proxyproto.Accept(conn, trusted, relayTimeout)
+		conn, err = listeners.AcceptProxied(conn, trusted, relayTimeout)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errProxyHeader, err)
