@@ -3,8 +3,8 @@ package rest
 import (
 	"testing"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // deleteAll deletes page by page, as the description asks for.

@@ -18,8 +18,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/recorder"
 	"github.com/linnetmq/linnet/test/dirsync"
 	"github.com/linnetmq/linnet/test/proxytest"

@@ -3,7 +3,7 @@ package rest
 import (
 	"fmt"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // describePrincipal returns a principal as a phrase.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // memoryRefused are those of the bridge "factory".

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestClientsByAddress(t *testing.T) {

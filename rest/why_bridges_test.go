@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestWhyReportsLoops(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Each prediction is compared with a real PUBLISH.

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // runForTopic adds a finding for each of a topic's first subscribers. The verdict is the worst of theirs, except that it

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Extensions are the options of the management API that only the binary sets.

@@ -7,7 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // DescribeProcess returns the information about this process, without its listeners.

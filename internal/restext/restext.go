@@ -10,7 +10,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // AccountEntryPrefix begins the ID of an entry in the key file that binds an account to its tenant. The ID of a key has no hyphen.

@@ -62,6 +62,7 @@ var layers = []layer{
 	{"loadgen", "bench/loadgen", "foundations protocol"},
 	{"tests", "test/... bench/... mqtttest mqtt/tests/* mqtt/internal/testkit hooks/*/*test hooks/*/*/*test", "tests loadgen" + library},
 
+	{"foundations", "rest/apitypes", ""}, // the settings describe their forms with these types
 	{"adapters", "rest/adapt/...", "adapters management hooks" + core},
 	{"management", "rest/... metrics dashboard/... docs", "management" + core},
 	{"hooks", "hooks/...", "hooks listeners" + core}, // see also hookMayImport

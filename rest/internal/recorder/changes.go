@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/format"
 )
 

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // clientClass classifies the clients in the connection log. Each class is a separate LRU list, so a client

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // consumerSeries holds the last hour of each consumer group's lag, in memory.

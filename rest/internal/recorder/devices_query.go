@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Device is what the device log has about a client.

@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/format"
 )
 

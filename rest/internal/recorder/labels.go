@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (

@@ -25,10 +25,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/hangup"
 	"github.com/linnetmq/linnet/internal/refusals"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/format"
 )
 

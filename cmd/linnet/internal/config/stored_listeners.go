@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // ListenerList is the list of listeners. Unlike Lists, it is not edited as text, and the name of an entry is its ID.

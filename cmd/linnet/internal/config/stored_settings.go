@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/suggest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // credentialSections are the sections that send credentials to an address. Each is stored and reset as a whole, so that

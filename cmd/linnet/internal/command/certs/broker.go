@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Broker is the running broker, which may have a CA of its own, and may trust the one in a directory.

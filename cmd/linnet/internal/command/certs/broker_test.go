@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // noBroker is for the tests of a CA's directory. The scripts of package serve test the commands with a broker.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // busiestTopics is what the API answers about the busiest topics.

@@ -16,9 +16,9 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/pemfile"
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (

@@ -3,7 +3,7 @@ package manage
 import (
 	"testing"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestChangesNameDynamicSecurityCommands(t *testing.T) {

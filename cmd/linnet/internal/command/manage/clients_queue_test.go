@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestPurgeNamesWhatStays(t *testing.T) {

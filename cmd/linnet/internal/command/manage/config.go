@@ -12,8 +12,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // ConfigCommands are the subcommands of "linnet config" that work on a broker instead of a file.

@@ -18,7 +18,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func (f *apiFlags) isRemote() bool { return cmp.Or(f.url, os.Getenv("LINNET_API")) != "" }

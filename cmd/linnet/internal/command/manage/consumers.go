@@ -15,9 +15,9 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func newConsumers(std cli.Streams) *cobra.Command {

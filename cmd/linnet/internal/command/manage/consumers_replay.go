@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // replayPage is how many messages one request replays, and so the most that continuing after an interruption repeats.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // confirm returns an error unless the answer to a question is yes.

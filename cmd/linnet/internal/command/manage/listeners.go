@@ -17,9 +17,9 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/pemfile"
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const listenersPath = "/config/listeners"

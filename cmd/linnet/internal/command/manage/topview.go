@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // The sort orders of clients in top, by the key that selects them.

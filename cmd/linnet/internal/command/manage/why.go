@@ -13,8 +13,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func newWhy(std cli.Streams) *cobra.Command {

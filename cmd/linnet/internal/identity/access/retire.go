@@ -7,8 +7,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // deviceUsers removes the logins of retired devices from the user database, or else from the general password file.

@@ -26,12 +26,12 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/need"
 )
 

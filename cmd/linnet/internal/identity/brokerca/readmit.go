@@ -10,8 +10,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/pemfile"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 var errUnknownSerial = errors.New("the broker has no record of a certificate with this name and serial number; " +

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // refusalRetention is how long a refusal is stored if it has ended, or its certificate is revoked. It may only seem to have ended,

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // inUseError means that nothing was revoked, because the certificate is the one that the device uses.

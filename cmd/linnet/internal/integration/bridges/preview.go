@@ -10,9 +10,9 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt/ruleview"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Previewer shows what a bridge would send. It never connects to the target.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 var errNoAccount = errors.New("no account has this name")

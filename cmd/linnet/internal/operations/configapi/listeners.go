@@ -12,8 +12,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 var errNoListener = errors.New("no listener has this ID; see linnet listeners")

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // ErrChangingRole is returned for a request that arrives while a follower or an edge node cannot act on it.
