@@ -20,6 +20,7 @@ import (
 	"github.com/linnetmq/linnet/dashboard"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const secret = "correct horse battery staple"
@@ -211,7 +212,7 @@ func TestOtherOrigins(t *testing.T) {
 
 func TestLoginByKey(t *testing.T) {
 	s := newSite(t)
-	key, token, err := s.keys.Create("wall", []rest.Scope{rest.ScopeRead}, time.Time{})
+	key, token, err := s.keys.Create("wall", []apitypes.Scope{apitypes.ScopeRead}, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // loginPath is directly under the dashboard's root. The cookie has no Path attribute, so it then applies to
@@ -94,7 +95,7 @@ func (h *Handler) logOut(w http.ResponseWriter, r *http.Request) {
 	case everybody && login.Tenant() != "":
 		writeProblem(w, http.StatusForbidden, "this request is available only to operators")
 		return
-	case everybody && !login.May(rest.ScopeAdmin):
+	case everybody && !login.May(apitypes.ScopeAdmin):
 		writeProblem(w, http.StatusForbidden, "this request requires the scope admin")
 		return
 	case everybody:
@@ -119,7 +120,7 @@ func (h *Handler) newCookie(r *http.Request, value string) *http.Cookie {
 
 func viewUser(l *rest.Login) userView {
 	v := userView{Name: l.Name(), Tenant: l.Tenant(), Scopes: []string{}}
-	for _, scope := range rest.Scopes() {
+	for _, scope := range apitypes.Scopes() {
 		if l.May(scope) {
 			v.Scopes = append(v.Scopes, string(scope))
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // someLogin returns one of a user.
@@ -92,9 +93,9 @@ func TestSessionsSurvive(t *testing.T) {
 		}
 		x := start(map[string]string{"same": "a", "changed": "b", "gone": "c", "out": "d", "idle": "e"})
 		passwords, tokens := map[string]string{"same": "a", "changed": "b", "gone": "c", "out": "d", "idle": "e"}, map[string]string{}
-		var last rest.Key
+		var last apitypes.Key
 		for _, name := range []string{"key", "revoked"} {
-			if last, passwords[name], err = keys.Create(name, []rest.Scope{rest.ScopeRead}, time.Time{}); err != nil {
+			if last, passwords[name], err = keys.Create(name, []apitypes.Scope{apitypes.ScopeRead}, time.Time{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -119,7 +120,7 @@ func TestSessionsSurvive(t *testing.T) {
 		x = start(users) // as after a kill
 		for name, token := range tokens {
 			s := x.find(token)
-			if want := name == "same" || name == "key"; (s != nil) != want || want && s.login.May(rest.ScopeAdmin) != (name == "same") {
+			if want := name == "same" || name == "key"; (s != nil) != want || want && s.login.May(apitypes.ScopeAdmin) != (name == "same") {
 				t.Errorf("%s: %+v", name, s)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // AccessQuestion describes a client and an action to check against the ACL.
@@ -23,24 +24,8 @@ type AccessQuestion struct {
 	FullClientID string
 }
 
-// AccessAnswer is the ACL's decision on an AccessQuestion.
-type AccessAnswer struct {
-	Decision string       `json:"decision" enum:"allow,deny,pass" doc:"pass means that the result depends on the password."`
-	Rule     string       `json:"rule" doc:"The ACL rule that determined the result."`
-	Narrower bool         `json:"narrower" doc:"Whether an ACL rule denies some of the topics that the filter matches. Messages on those topics are not delivered."`
-	Steps    []AccessStep `json:"steps" nullable:"false" doc:"The ACL rules that were evaluated, in order. The last one determined the result."`
-}
-
-// AccessStep is one ACL rule that was evaluated.
-type AccessStep struct {
-	Rule     string `json:"rule" doc:"The location of the ACL rule." example:"acl.conf:12"`
-	Text     string `json:"text" doc:"The text of the ACL rule."`
-	Decision string `json:"decision" enum:"allow,deny,pass"`
-	Why      string `json:"why"`
-}
-
 // explainer is the type of Options.Explain.
-type explainer func(context.Context, AccessQuestion) (AccessAnswer, error)
+type explainer func(context.Context, AccessQuestion) (apitypes.AccessAnswer, error)
 
 // withFullNames returns an explainer that accepts a full client ID and topic, although the ACL has local names. It knows
 // the mount point only of a connected client.
@@ -48,9 +33,9 @@ func (explain explainer) withFullNames(server *mqtt.Server) explainer {
 	if explain == nil {
 		return nil
 	}
-	return func(ctx context.Context, q AccessQuestion) (AccessAnswer, error) {
+	return func(ctx context.Context, q AccessQuestion) (apitypes.AccessAnswer, error) {
 		q.FullClientID = q.ClientID
-		hidden, denial := "", AccessAnswer{Decision: mqtt.Deny.String()}
+		hidden, denial := "", apitypes.AccessAnswer{Decision: mqtt.Deny.String()}
 		if cl, ok := server.Client(q.ClientID); ok && cl.Namespace() != nil {
 			hidden, q.ClientID = cl.Namespace().HiddenPrefix(), cl.LocalID()
 		} else if tenant, localID := mqtt.SplitClientID(q.ClientID); tenant != "" && server.Tenants() != nil {
@@ -85,23 +70,23 @@ func (explain explainer) rule(fullID string, q AccessQuestion) string {
 }
 
 // answer returns the ACL's decision, or the zero value if it cannot be determined.
-func (explain explainer) answer(q AccessQuestion) AccessAnswer {
+func (explain explainer) answer(q AccessQuestion) apitypes.AccessAnswer {
 	if explain == nil {
-		return AccessAnswer{}
+		return apitypes.AccessAnswer{}
 	}
 	a, err := explain(context.Background(), q)
 	if err != nil {
-		return AccessAnswer{}
+		return apitypes.AccessAnswer{}
 	}
 	return a
 }
 
 func (api *diagnosisAPI) accessOperations(a huma.API) {
 	register(a, operation{
-		id: "explainAccess", method: http.MethodGet, path: "/access/explain", scope: ScopeAdmin, tag: "access",
+		id: "explainAccess", method: http.MethodGet, path: "/access/explain", scope: apitypes.ScopeAdmin, tag: "access",
 		summary: "Explain which ACL rule allows or denies a client action", description: "The client does not need to exist. For a client ID such as @acme/sensor1, the topic is a full name too.",
 		errors: []int{http.StatusNotImplemented},
-	}, func(ctx context.Context, in *AccessQuestion) (*body[AccessAnswer], error) {
+	}, func(ctx context.Context, in *AccessQuestion) (*body[apitypes.AccessAnswer], error) {
 		if api.explain == nil {
 			return nil, huma.Error501NotImplemented("this server does not support explaining ACL decisions")
 		}
@@ -109,7 +94,7 @@ func (api *diagnosisAPI) accessOperations(a huma.API) {
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		v.Steps = append([]AccessStep{}, v.Steps...)
+		v.Steps = append([]apitypes.AccessStep{}, v.Steps...)
 		return respond(v), nil
 	})
 }

@@ -4,21 +4,23 @@ import (
 	"context"
 	"errors"
 	"testing"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestExplainAccess(t *testing.T) {
 	t.Parallel()
 	var request AccessQuestion
 	a := newTestAPI(t, func(o *Options) {
-		o.Explain = func(_ context.Context, q AccessQuestion) (AccessAnswer, error) {
+		o.Explain = func(_ context.Context, q AccessQuestion) (apitypes.AccessAnswer, error) {
 			request = q
 			if q.Topic == "#/x" {
-				return AccessAnswer{}, errors.New("no filter")
+				return apitypes.AccessAnswer{}, errors.New("no filter")
 			}
-			return AccessAnswer{Decision: "deny", Rule: "no rule fits"}, nil
+			return apitypes.AccessAnswer{Decision: "deny", Rule: "no rule fits"}, nil
 		}
 	})
-	got := want[AccessAnswer](a, 200, "GET", "/api/v1/access/explain?action=subscribe&topic=a%2F%23&client_id=c&username=u&remote=%3A%3A1&listener=l", "")
+	got := want[apitypes.AccessAnswer](a, 200, "GET", "/api/v1/access/explain?action=subscribe&topic=a%2F%23&client_id=c&username=u&remote=%3A%3A1&listener=l", "")
 	if got.Decision != "deny" || got.Rule != "no rule fits" || got.Steps == nil {
 		t.Errorf("%+v", got)
 	}

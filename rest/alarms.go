@@ -6,39 +6,23 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
-
-// Alarm is a current or imminent problem.
-type Alarm struct {
-	Name     string    `json:"name" doc:"The kind of problem." example:"disk_space"`
-	Subject  string    `json:"subject,omitzero" doc:"The affected client, bridge, listener or node, for alarms that can apply to more than one."`
-	Client   bool      `json:"client,omitzero" doc:"Whether the subject is a client ID."`
-	Critical bool      `json:"critical" doc:"Whether the problem causes clients or messages to be refused."`
-	Text     string    `json:"text" doc:"A description of the problem. It contains no client names, unless a rule's template inserts them."`
-	Help     string    `json:"help" doc:"How to fix the problem."`
-	Since    time.Time `json:"since"`
-	Ended    time.Time `json:"ended,omitzero" doc:"When the alarm cleared. Omitted while it is active."`
-
-	MutedUntil time.Time `json:"muted_until,omitzero" doc:"Until this time, the alarm sends no notifications and does not affect the health status."`
-	EndReason  string    `json:"end_reason,omitzero" doc:"Why a rule's alarm has ended: resolved (by a message), expired (by its timer), dismissed (by an administrator) or withdrawn (it is no longer monitored). Only resolved means that the problem is gone."`
-}
 
 // Alarms gives access to a broker's alarms. It is safe for concurrent use.
 type Alarms interface {
 	// Active returns the active alarms, ordered by severity and then oldest first.
-	Active() []Alarm
+	Active() []apitypes.Alarm
 	// Past returns the cleared alarms, newest first.
-	Past() []Alarm
+	Past() []apitypes.Alarm
 }
 
 type alarmList struct {
-	Alarms []Alarm `json:"alarms" nullable:"false" doc:"Active alarms, most severe first."`
-	Past   []Alarm `json:"past" nullable:"false" doc:"Cleared alarms, most recent first."`
+	Alarms []apitypes.Alarm `json:"alarms" nullable:"false" doc:"Active alarms, most severe first."`
+	Past   []apitypes.Alarm `json:"past" nullable:"false" doc:"Cleared alarms, most recent first."`
 
 	Omitted int `json:"omitted,omitzero" doc:"How many active alarms per_kind has left out."`
 }
@@ -49,14 +33,14 @@ type alarmQuery struct {
 }
 
 // apply returns the alarms that the query selects, and how many it has omitted.
-func (q *alarmQuery) apply(all []Alarm) (selected []Alarm, omitted int) {
-	selected = []Alarm{}
-	sample, search := restext.AlarmSample{PerKind: q.PerKind}, strings.ToLower(q.Search)
+func (q *alarmQuery) apply(all []apitypes.Alarm) (selected []apitypes.Alarm, omitted int) {
+	selected = []apitypes.Alarm{}
+	sample, search := AlarmSample{PerKind: q.PerKind}, strings.ToLower(q.Search)
 	for _, a := range all {
 		if search != "" && !strings.Contains(strings.ToLower(a.Name+" "+a.Subject+" "+a.Text+" "+a.EndReason), search) {
 			continue
 		}
-		if sample.Takes(fmt.Sprint(restext.AlarmKind(a.Name, a.Subject), a.Critical, a.MutedUntil.IsZero())) {
+		if sample.Takes(fmt.Sprint(AlarmKind(a.Name, a.Subject), a.Critical, a.MutedUntil.IsZero())) {
 			selected = append(selected, a)
 		}
 	}
@@ -65,10 +49,10 @@ func (q *alarmQuery) apply(all []Alarm) (selected []Alarm, omitted int) {
 
 func (api *nodeAPI) alarmOperations(a huma.API) {
 	register(a, operation{
-		id: "listAlarms", method: http.MethodGet, path: "/alarms", scope: ScopeInspect, tag: "node",
+		id: "listAlarms", method: http.MethodGet, path: "/alarms", scope: apitypes.ScopeInspect, tag: "node",
 		summary: "List alarms with their start times and remedies",
 	}, func(ctx context.Context, in *alarmQuery) (*body[alarmList], error) {
-		list := alarmList{Alarms: []Alarm{}, Past: []Alarm{}}
+		list := alarmList{Alarms: []apitypes.Alarm{}, Past: []apitypes.Alarm{}}
 		if api.options.Alarms != nil {
 			list.Alarms, list.Omitted = in.apply(redactAlarms(ctx, api.options.Alarms.Active()))
 			list.Past, _ = in.apply(redactAlarms(ctx, api.options.Alarms.Past()))
@@ -78,14 +62,14 @@ func (api *nodeAPI) alarmOperations(a huma.API) {
 }
 
 // redactAlarms returns the alarms without payload values, unless the caller may read messages.
-func redactAlarms(ctx context.Context, all []Alarm) []Alarm {
-	if identityOf(ctx).may(ScopeRead) {
+func redactAlarms(ctx context.Context, all []apitypes.Alarm) []apitypes.Alarm {
+	if identityOf(ctx).may(apitypes.ScopeRead) {
 		return all
 	}
 	all = slices.Clone(all)
 	for i := range all {
 		a := &all[i]
-		a.Text = restext.RedactedAlarmText(a.Name, a.Subject, a.Text)
+		a.Text = RedactedAlarmText(a.Name, a.Subject, a.Text)
 	}
 	return all
 }
@@ -97,9 +81,9 @@ func (api *nodeAPI) health(ctx context.Context) healthView {
 		v.Warnings = append(v.Warnings, api.options.Warnings()...)
 	}
 	if api.options.Alarms != nil {
-		sample := restext.AlarmSample{PerKind: restext.SummarizedAlarms}
+		sample := AlarmSample{PerKind: SummarizedAlarms}
 		for _, alarm := range redactAlarms(ctx, api.options.Alarms.Active()) {
-			if !alarm.MutedUntil.IsZero() || !sample.Takes(restext.AlarmKind(alarm.Name, alarm.Subject)) {
+			if !alarm.MutedUntil.IsZero() || !sample.Takes(AlarmKind(alarm.Name, alarm.Subject)) {
 				continue
 			}
 			if !slices.Contains(v.Reasons, alarm.Text) {

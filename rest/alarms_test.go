@@ -68,10 +68,10 @@ func TestReadyWhileClientsCanConnect(t *testing.T) {
 	})
 }
 
-type sameAlarms []Alarm
+type sameAlarms []apitypes.Alarm
 
-func (s sameAlarms) Active() []Alarm { return s }
-func (s sameAlarms) Past() []Alarm   { return s }
+func (s sameAlarms) Active() []apitypes.Alarm { return s }
+func (s sameAlarms) Past() []apitypes.Alarm   { return s }
 
 func TestRuleAlarmTextRequiresTheReadScope(t *testing.T) {
 	t.Parallel()
@@ -81,10 +81,10 @@ func TestRuleAlarmTextRequiresTheReadScope(t *testing.T) {
 		}
 	})
 	for _, tc := range []struct {
-		scope Scope
+		scope apitypes.Scope
 		path  string
-	}{{ScopeMetrics, "/health"}, {ScopeInspect, "/health"}, {ScopeInspect, "/alarms"}, {ScopeRead, "/health"}, {ScopeRead, "/alarms"}} {
-		if text := a.expect("GET "+tc.path, "", 200, "disk full", as(a.token(tc.scope))); strings.Contains(text, "door code") != (tc.scope == ScopeRead) {
+	}{{apitypes.ScopeMetrics, "/health"}, {apitypes.ScopeInspect, "/health"}, {apitypes.ScopeInspect, "/alarms"}, {apitypes.ScopeRead, "/health"}, {apitypes.ScopeRead, "/alarms"}} {
+		if text := a.expect("GET "+tc.path, "", 200, "disk full", as(a.token(tc.scope))); strings.Contains(text, "door code") != (tc.scope == apitypes.ScopeRead) {
 			t.Errorf("%v: %s", tc, text)
 		}
 	}
@@ -94,22 +94,22 @@ func TestDisplaysOfManyAlarmsAreTruncated(t *testing.T) {
 	t.Parallel()
 	var all sameAlarms
 	for i := range 30 {
-		all = append(all, Alarm{Name: "rule_alarm", Subject: "offline: valve" + strconv.Itoa(i), Text: "gone"})
+		all = append(all, apitypes.Alarm{Name: "rule_alarm", Subject: "offline: valve" + strconv.Itoa(i), Text: "gone"})
 	}
 	a := newTestAPI(t, func(o *Options) {
-		o.Alarms = append(all, Alarm{Name: "rule_alarm", Subject: "burst: north", Text: "water"})
+		o.Alarms = append(all, apitypes.Alarm{Name: "rule_alarm", Subject: "burst: north", Text: "water"})
 	})
 	for _, tc := range []struct {
-		scope      Scope
+		scope      apitypes.Scope
 		path, want string
 		gone       int // in both lists
 	}{
-		{ScopeRead, "/alarms", "water", 60},
-		{ScopeRead, "/alarms?per_kind=2", "water", 4},
-		{ScopeRead, "/alarms?per_kind=2", `"omitted":28`, 4},
-		{ScopeRead, "/alarms?search=VALVE29", "valve29", 2},
-		{ScopeInspect, "/alarms?search=water", `"alarms":[]`, 0},
-		{ScopeRead, "/health", `"water","more alarms of these kinds are active: 20"`, 10},
+		{apitypes.ScopeRead, "/alarms", "water", 60},
+		{apitypes.ScopeRead, "/alarms?per_kind=2", "water", 4},
+		{apitypes.ScopeRead, "/alarms?per_kind=2", `"omitted":28`, 4},
+		{apitypes.ScopeRead, "/alarms?search=VALVE29", "valve29", 2},
+		{apitypes.ScopeInspect, "/alarms?search=water", `"alarms":[]`, 0},
+		{apitypes.ScopeRead, "/health", `"water","more alarms of these kinds are active: 20"`, 10},
 	} {
 		if text := a.expect("GET "+tc.path, "", 200, tc.want, as(a.token(tc.scope))); strings.Count(text, "gone") != tc.gone {
 			t.Errorf("%v: %s", tc, text)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // oneConn is a listener that has a single connection, and no other until Close.
@@ -53,7 +54,7 @@ func TestAnswerOfLongWork(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h, err := New(Options{
 					Server: mqtttest.NewServer(t).Server, Logger: slog.New(slog.DiscardHandler), Secret: testSecret,
-					Reload:  func(ctx context.Context) (Reloaded, error) { return Reloaded{}, work(ctx) },
+					Reload:  func(ctx context.Context) (apitypes.Reloaded, error) { return apitypes.Reloaded{}, work(ctx) },
 					Restart: work,
 					Profiles: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 						_, _ = w.Write([]byte("begin ")) // as a trace does

@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const testSecret = "correct horse battery staple"
@@ -149,7 +150,7 @@ func header(name, value string) func(*http.Request) {
 	return func(r *http.Request) { r.Header.Set(name, value) }
 }
 
-func (a *testAPI) token(scopes ...Scope) string {
+func (a *testAPI) token(scopes ...apitypes.Scope) string {
 	a.t.Helper()
 	_, token, err := a.keys.Create("test", scopes, time.Time{})
 	if err != nil {

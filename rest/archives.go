@@ -9,7 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 type archiveView struct {
@@ -18,20 +18,20 @@ type archiveView struct {
 	Damaged int64  `json:"damaged" doc:"The number of records that are unreadable in both the store and the archive."`
 }
 
-func (api *nodeAPI) archives() restext.Archives { return restext.Of(api.options).Archives }
+func (api *nodeAPI) archives() Archives { return api.options.Archives }
 
 func (api *nodeAPI) archiveOperations(a huma.API) {
 	if api.archives() == nil {
 		return
 	}
 	register(a, operation{
-		id: "createArchive", method: http.MethodPost, path: "/backup/archive", scope: ScopeAdmin, tag: "node",
+		id: "createArchive", method: http.MethodPost, path: "/backup/archive", scope: apitypes.ScopeAdmin, tag: "node",
 		summary:     "Save an archive of the whole broker in the backup directory",
 		description: "The archive contains the store, the configuration and the files that it names, API keys, bans and revocations.",
 		errors:      []int{http.StatusConflict, http.StatusServiceUnavailable},
 	}, api.createArchive)
 	huma.Register(a, returningTar((&operation{
-		id: "exportArchive", method: http.MethodPost, path: "/backup/export", scope: ScopeAdmin, tag: "node",
+		id: "exportArchive", method: http.MethodPost, path: "/backup/export", scope: apitypes.ScopeAdmin, tag: "node",
 		summary:     "Download a new archive of the whole broker",
 		description: "The archive contains secrets, so this requires the admin secret, unless backups.admins_download_archives is set.",
 		errors:      []int{http.StatusConflict, http.StatusServiceUnavailable},
@@ -86,4 +86,16 @@ func (api *nodeAPI) downloadArchive(ctx context.Context, name string, file io.Re
 		_, err := io.Copy(w, file)
 		api.abortDownload(w, errors.Join(err, file.Close()))
 	}}, nil
+}
+
+// Archives makes backups of the whole broker. Unlike any other response of the management API, they contain secrets.
+type Archives interface {
+	// CreateArchive adds an archive to the backups that Options.Backups lists.
+	CreateArchive(ctx context.Context, name string) (path string, records, damaged int64, err error)
+	// OpenArchive opens such an archive. The error matches fs.ErrNotExist if no archive has the name.
+	OpenArchive(name string) (io.ReadCloser, error)
+	// WriteArchive writes a new archive to w. It writes nothing until the store has been copied and verified.
+	WriteArchive(ctx context.Context, w io.Writer) error
+	// AdminsMayDownload reports whether the admin scope is enough to download archives. Otherwise that takes the admin secret.
+	AdminsMayDownload() bool
 }

@@ -8,14 +8,9 @@ import (
 	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
-)
 
-// Backup describes a copy of the store that was written and verified.
-type Backup struct {
-	Directory string `json:"directory" doc:"The backup's directory on the server, or the file of an archive."`
-	Records   int64  `json:"records"`
-	Damaged   int64  `json:"damaged" doc:"The number of records that are unreadable in both the store and the backup."`
-}
+	"github.com/linnetmq/linnet/rest/apitypes"
+)
 
 type backupInput struct {
 	Body struct {
@@ -25,7 +20,7 @@ type backupInput struct {
 
 func (api *nodeAPI) backupOperations(a huma.API) {
 	register(a, operation{
-		id: "backup", method: http.MethodPost, path: "/backup", scope: ScopeAdmin, tag: "node",
+		id: "backup", method: http.MethodPost, path: "/backup", scope: apitypes.ScopeAdmin, tag: "node",
 		summary:     "Create and verify an online backup of the store",
 		description: "The backup includes everything that was acknowledged before the request.",
 		errors:      []int{http.StatusConflict, http.StatusNotImplemented, http.StatusServiceUnavailable},
@@ -33,12 +28,12 @@ func (api *nodeAPI) backupOperations(a huma.API) {
 	api.archiveOperations(a)
 }
 
-func (api *nodeAPI) backup(ctx context.Context, in *backupInput) (*body[Backup], error) {
+func (api *nodeAPI) backup(ctx context.Context, in *backupInput) (*body[apitypes.Backup], error) {
 	addAudit(ctx, slog.String("name", in.Body.Name))
 	if api.options.Backup == nil {
 		return nil, huma.Error501NotImplemented("this server has no persistent store to back up")
 	}
-	var made Backup
+	var made apitypes.Backup
 	err := api.runBackup(context.WithoutCancel(ctx), func(ctx context.Context) (err error) { // it continues if the caller disconnects
 		made, err = api.options.Backup(ctx, in.Body.Name)
 		return err

@@ -8,25 +8,29 @@ import (
 	"testing"
 	"testing/fstest"
 	"time"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 type oneBackup struct{}
 
-func (oneBackup) List() ([]BackupInfo, error) { return []BackupInfo{{Name: "monday"}}, nil }
-func (oneBackup) Open(string) (fs.FS, error)  { return fstest.MapFS{"backup.json": {}}, nil }
-func (oneBackup) Delete(string) error         { return nil }
+func (oneBackup) List() ([]apitypes.BackupInfo, error) {
+	return []apitypes.BackupInfo{{Name: "monday"}}, nil
+}
+func (oneBackup) Open(string) (fs.FS, error) { return fstest.MapFS{"backup.json": {}}, nil }
+func (oneBackup) Delete(string) error        { return nil }
 
 func TestCloseEndsABackup(t *testing.T) {
 	t.Parallel()
 	var a *testAPI
 	a = newTestAPI(t, func(o *Options) {
-		o.Backup = func(ctx context.Context, _ string) (Backup, error) {
+		o.Backup = func(ctx context.Context, _ string) (apitypes.Backup, error) {
 			a.handler.Close()
 			select {
 			case <-ctx.Done():
-				return Backup{}, ctx.Err()
+				return apitypes.Backup{}, ctx.Err()
 			case <-time.After(20 * time.Second):
-				return Backup{}, nil
+				return apitypes.Backup{}, nil
 			}
 		}
 	})
@@ -39,7 +43,7 @@ func TestCloseEndsABackup(t *testing.T) {
 func TestBackupOutlastsItsRequest(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t, func(o *Options) {
-		o.Backup = func(ctx context.Context, _ string) (Backup, error) { return Backup{}, ctx.Err() }
+		o.Backup = func(ctx context.Context, _ string) (apitypes.Backup, error) { return apitypes.Backup{}, ctx.Err() }
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -13,31 +13,21 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Backups gives access to existing backups. For an unknown name, the error matches fs.ErrNotExist.
 type Backups interface {
 	// List returns the backups, newest first.
-	List() ([]BackupInfo, error)
+	List() ([]apitypes.BackupInfo, error)
 	// Open returns the files of a backup.
 	Open(name string) (fs.FS, error)
 	Delete(name string) error
 }
 
-// BackupInfo describes an existing backup.
-type BackupInfo struct {
-	Name string `json:"name"`
-	Backup
-	Created     time.Time `json:"created"`
-	Engine      string    `json:"engine"`
-	Bytes       int64     `json:"bytes" doc:"Total size of the files. They may share disk space with the store and with other backups."`
-	Scheduled   bool      `json:"scheduled"`
-	KeysAndBans bool      `json:"keys_and_bans" doc:"Whether the backup contains API keys or bans."`
-	Archive     bool      `json:"archive,omitempty" doc:"Whether it is an archive of the whole broker, which contains secrets."`
-}
-
 type backupList struct {
-	Backups []BackupInfo `json:"backups" nullable:"false"`
+	Backups []apitypes.BackupInfo `json:"backups" nullable:"false"`
 }
 
 type backupName struct {
@@ -48,14 +38,14 @@ const tarType = "application/x-tar"
 
 func (api *nodeAPI) backupFileOperations(a huma.API) {
 	register(a, operation{
-		id: "listBackups", method: http.MethodGet, path: "/backups", scope: ScopeAdmin, tag: "node", summary: "List backups, newest first",
+		id: "listBackups", method: http.MethodGet, path: "/backups", scope: apitypes.ScopeAdmin, tag: "node", summary: "List backups, newest first",
 	}, api.listBackups)
 	register(a, operation{
-		id: "deleteBackup", method: http.MethodDelete, path: "/backups/{name}", scope: ScopeAdmin, tag: "node", summary: "Delete a backup",
+		id: "deleteBackup", method: http.MethodDelete, path: "/backups/{name}", scope: apitypes.ScopeAdmin, tag: "node", summary: "Delete a backup",
 		errors: []int{http.StatusNotFound},
 	}, api.deleteBackup)
 	download := (&operation{
-		id: "downloadBackup", method: http.MethodGet, path: "/backups/{name}", scope: ScopeAdmin, tag: "node", summary: "Download a backup as a tar archive",
+		id: "downloadBackup", method: http.MethodGet, path: "/backups/{name}", scope: apitypes.ScopeAdmin, tag: "node", summary: "Download a backup as a tar archive",
 		errors: []int{http.StatusNotFound},
 	}).describe(a)
 	huma.Register(a, returningTar(download), api.downloadBackup)
@@ -67,7 +57,7 @@ func returningTar(op huma.Operation) huma.Operation {
 }
 
 func (api *nodeAPI) listBackups(context.Context, *struct{}) (*body[backupList], error) {
-	list := backupList{Backups: []BackupInfo{}}
+	list := backupList{Backups: []apitypes.BackupInfo{}}
 	if api.options.Backups != nil {
 		all, err := api.options.Backups.List()
 		if err != nil {

@@ -10,50 +10,36 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/compat"
 )
-
-// Ban blocks the clients that match all of its non-empty criteria; at least one
-// is set.
-type Ban struct {
-	ClientID  string    `json:"client_id,omitempty" maxLength:"65535"`
-	Username  string    `json:"username,omitempty" maxLength:"65535"`
-	Network   string    `json:"network,omitempty" maxLength:"100" doc:"An IP address or a CIDR network." example:"10.0.0.0/8"`
-	Until     time.Time `json:"until,omitzero" doc:"When the ban expires. Omitted for a permanent ban."`
-	Reason    string    `json:"reason,omitempty" maxLength:"1000" doc:"A note for operators."`
-	Created   time.Time `json:"created,omitzero" readOnly:"true"`
-	Automatic bool      `json:"automatic,omitempty" readOnly:"true" doc:"Whether the broker created the ban. Automatic bans do not survive a restart."`
-	Tenant    string    `json:"tenant,omitempty" maxLength:"64" doc:"Limits the ban to this tenant's clients. Otherwise it applies in all tenants."`
-	TenantID  string    `json:"tenant_id,omitempty" readOnly:"true" doc:"The tenant's internal ID. The ban does not apply to a later tenant with the same name."`
-}
 
 // Bans is the list of bans of a broker. It is safe for concurrent use.
 type Bans interface {
 	// List returns the active bans, newest first.
-	List() []Ban
+	List() []apitypes.Ban
 	// Add applies a ban, replacing any with the same criteria.
-	Add(Ban) error
+	Add(apitypes.Ban) error
 	// Remove deletes the ban with the given criteria; found is false if there is none.
-	Remove(Ban) (found bool, err error)
+	Remove(apitypes.Ban) (found bool, err error)
 }
 
 type banList struct {
-	Bans []Ban `json:"bans" nullable:"false" doc:"Newest first."`
+	Bans []apitypes.Ban `json:"bans" nullable:"false" doc:"Newest first."`
 }
 
 type addBanInput struct{ Body banRequest }
 
 // banRequest tells "tenant": "", as from an unset variable, from an omitted field.
 type banRequest struct {
-	Ban
+	apitypes.Ban
 	Tenant *string `json:"tenant"`
 }
 
 // Schema implements huma.SchemaProvider.
 func (banRequest) Schema(r huma.Registry) *huma.Schema {
-	return r.Schema(reflect.TypeFor[Ban](), true, "")
+	return r.Schema(reflect.TypeFor[apitypes.Ban](), true, "")
 }
 
 type removeBanInput struct {
@@ -75,30 +61,30 @@ func (api *banAPI) register(a huma.API) {
 			return "", nil
 		}
 		// Automatic bans appear all the time and are not edits, so they do not change the ETag.
-		return versionOf(slices.DeleteFunc(slices.Clone(api.bans.List()), func(b Ban) bool { return b.Automatic }))
+		return versionOf(slices.DeleteFunc(slices.Clone(api.bans.List()), func(b apitypes.Ban) bool { return b.Automatic }))
 	}}
 	register(a, operation{
-		id: "listBans", method: http.MethodGet, path: "/bans", scope: ScopeInspect, tag: "bans", summary: "List active bans", edits: bans,
+		id: "listBans", method: http.MethodGet, path: "/bans", scope: apitypes.ScopeInspect, tag: "bans", summary: "List active bans", edits: bans,
 	}, func(context.Context, *struct{}) (*body[banList], error) {
-		list := banList{Bans: []Ban{}}
+		list := banList{Bans: []apitypes.Ban{}}
 		if api.bans != nil {
 			list.Bans = append(list.Bans, api.bans.List()...)
 		}
 		return respond(list), nil
 	})
 	register(a, operation{
-		id: "addBan", method: http.MethodPost, path: "/bans", scope: ScopeAdmin, tag: "bans", edits: bans,
+		id: "addBan", method: http.MethodPost, path: "/bans", scope: apitypes.ScopeAdmin, tag: "bans", edits: bans,
 		summary: "Ban clients and disconnect them", description: "Replaces a ban with the same criteria.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotImplemented},
 	}, api.addBan)
 	register(a, operation{
-		id: "removeBan", method: http.MethodDelete, path: "/bans", scope: ScopeAdmin, tag: "bans", edits: bans,
+		id: "removeBan", method: http.MethodDelete, path: "/bans", scope: apitypes.ScopeAdmin, tag: "bans", edits: bans,
 		summary: "Remove the ban with exactly these criteria",
 		errors:  []int{http.StatusNotFound, http.StatusNotImplemented},
 	}, api.removeBan)
 }
 
-func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*restext.Warnings, error) {
+func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*apitypes.Warnings, error) {
 	b, tenant := in.Body.Ban, in.Body.Tenant
 	if tenant != nil {
 		b.Tenant = *tenant
@@ -121,11 +107,11 @@ func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*restext.Warnin
 	if tenant, _ := mqtt.SplitClientID(b.ClientID); api.hasTenants && b.ClientID != "" && tenant == "" && b.Tenant == "" {
 		warnings = append(warnings, "the ban applies only to an operator's client with this ID; to ban a tenant's client, specify the tenant")
 	}
-	return restext.Warn(warnings), problemOf(api.bans.Add(b))
+	return Warn(warnings), problemOf(api.bans.Add(b))
 }
 
 func (api *banAPI) removeBan(ctx context.Context, in *removeBanInput) (*struct{}, error) {
-	b := Ban{ClientID: in.ClientID, Username: in.Username, Network: in.Network, Tenant: in.Tenant}
+	b := apitypes.Ban{ClientID: in.ClientID, Username: in.Username, Network: in.Network, Tenant: in.Tenant}
 	auditBan(ctx, &b)
 	if api.bans == nil {
 		return nil, huma.Error501NotImplemented(compat.ErrNoBans.Error())
@@ -137,7 +123,7 @@ func (api *banAPI) removeBan(ctx context.Context, in *removeBanInput) (*struct{}
 	return nil, problemOf(err)
 }
 
-func auditBan(ctx context.Context, b *Ban) {
+func auditBan(ctx context.Context, b *apitypes.Ban) {
 	addAudit(ctx, slog.String("client_id", b.ClientID), slog.String("username", b.Username), slog.String("network", b.Network),
 		slog.Time("until", b.Until), slog.String("ban_reason", b.Reason))
 	if b.Tenant != "" {
@@ -163,7 +149,7 @@ func (l blacklist) List() (clientIDs []string) {
 
 // Add bans a client identifier permanently.
 func (l blacklist) Add(ctx context.Context, clientID string) error {
-	b := Ban{ClientID: clientID}
+	b := apitypes.Ban{ClientID: clientID}
 	auditBan(ctx, &b)
 	if l.bans == nil {
 		return compat.ErrNoBans
@@ -173,7 +159,7 @@ func (l blacklist) Add(ctx context.Context, clientID string) error {
 
 // Remove deletes the ban of a client identifier.
 func (l blacklist) Remove(ctx context.Context, clientID string) (found bool, err error) {
-	b := Ban{ClientID: clientID}
+	b := apitypes.Ban{ClientID: clientID}
 	auditBan(ctx, &b)
 	if l.bans == nil {
 		return false, compat.ErrNoBans

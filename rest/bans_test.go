@@ -9,21 +9,22 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // memoryBans are Bans for tests: those of a client called "fail" fail.
 type memoryBans struct {
 	mu   sync.Mutex
-	list []Ban
+	list []apitypes.Ban
 }
 
-func (m *memoryBans) List() []Ban {
+func (m *memoryBans) List() []apitypes.Ban {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Clone(m.list)
 }
 
-func (m *memoryBans) Add(b Ban) error {
+func (m *memoryBans) Add(b apitypes.Ban) error {
 	if b.ClientID == "fail" {
 		return errors.New("no criteria")
 	}
@@ -33,14 +34,14 @@ func (m *memoryBans) Add(b Ban) error {
 	return nil
 }
 
-func (m *memoryBans) Remove(b Ban) (found bool, err error) {
+func (m *memoryBans) Remove(b apitypes.Ban) (found bool, err error) {
 	if b.ClientID == "fail" {
 		return false, errors.New("no criteria")
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := len(m.list)
-	m.list = slices.DeleteFunc(m.list, func(each Ban) bool {
+	m.list = slices.DeleteFunc(m.list, func(each apitypes.Ban) bool {
 		return each.ClientID == b.ClientID && each.Username == b.Username && each.Network == b.Network
 	})
 	return len(m.list) < before, nil

@@ -5,18 +5,20 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // memoryBridges are bridges without targets.
 type memoryBridges struct {
 	mu   sync.Mutex
-	list []Bridge
+	list []apitypes.Bridge
 }
 
-func (m *memoryBridges) List() []Bridge {
+func (m *memoryBridges) List() []apitypes.Bridge {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return append([]Bridge{}, m.list...)
+	return append([]apitypes.Bridge{}, m.list...)
 }
 
 func (m *memoryBridges) pause(name string, paused bool) error {
@@ -34,19 +36,19 @@ func (m *memoryBridges) pause(name string, paused bool) error {
 func (m *memoryBridges) Pause(name string) error  { return m.pause(name, true) }
 func (m *memoryBridges) Resume(name string) error { return m.pause(name, false) }
 
-func (m *memoryBridges) Try(_ context.Context, name string) (BridgeAttempt, error) {
+func (m *memoryBridges) Try(_ context.Context, name string) (apitypes.BridgeAttempt, error) {
 	if name != "factory" {
-		return BridgeAttempt{}, ErrNoBridge
+		return apitypes.BridgeAttempt{}, ErrNoBridge
 	}
-	return BridgeAttempt{Error: "connection refused: start it"}, nil
+	return apitypes.BridgeAttempt{Error: "connection refused: start it"}, nil
 }
 
 func TestBridges(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t, func(o *Options) {
-		o.Bridges = &memoryBridges{list: []Bridge{{Name: "factory", Target: "kafka", Dropped: map[string]int64{"queue_full": 3}}}}
+		o.Bridges = &memoryBridges{list: []apitypes.Bridge{{Name: "factory", Target: "kafka", Dropped: map[string]int64{"queue_full": 3}}}}
 	})
-	state := func() Bridge {
+	state := func() apitypes.Bridge {
 		list := want[bridgeList](a, 200, "GET", "/api/v1/bridges", "").Bridges
 		if len(list) != 1 {
 			t.Fatalf("%+v", list)
@@ -64,7 +66,7 @@ func TestBridges(t *testing.T) {
 	if state().Paused {
 		t.Error("it is paused still")
 	}
-	if result := want[BridgeAttempt](a, 200, "POST", "/api/v1/bridges/factory/try", ""); result.Connected || result.Error == "" {
+	if result := want[apitypes.BridgeAttempt](a, 200, "POST", "/api/v1/bridges/factory/try", ""); result.Connected || result.Error == "" {
 		t.Errorf("%+v", result)
 	}
 	for _, action := range []string{"pause", "resume", "try"} {
@@ -92,10 +94,10 @@ func TestBridgesQuoteToReadersOnly(t *testing.T) {
 	t.Parallel()
 	const said = "the answer is 500: «cannot read «21.5» there»: check url"
 	a := newTestAPI(t, func(o *Options) {
-		o.Bridges = &memoryBridges{list: []Bridge{{Name: "factory", Target: "http", Dropped: map[string]int64{}, LastError: said}}}
+		o.Bridges = &memoryBridges{list: []apitypes.Bridge{{Name: "factory", Target: "http", Dropped: map[string]int64{}, LastError: said}}}
 		o.Sources = sourcesOf{{Name: "posts", Kind: "http", LastError: said}}
 	})
-	for scope, text := range map[Scope]string{ScopeInspect: "the answer is 500: «...»: check url", ScopeRead: said} {
+	for scope, text := range map[apitypes.Scope]string{apitypes.ScopeInspect: "the answer is 500: «...»: check url", apitypes.ScopeRead: said} {
 		if got := want[bridgeList](a, 200, "GET", "/api/v1/bridges", "", as(a.token(scope))).Bridges[0].LastError; got != text {
 			t.Errorf("with the scope %s: %q", scope, got)
 		}
@@ -105,6 +107,6 @@ func TestBridgesQuoteToReadersOnly(t *testing.T) {
 	}
 }
 
-type sourcesOf []Source
+type sourcesOf []apitypes.Source
 
-func (s sourcesOf) List() []Source { return s }
+func (s sourcesOf) List() []apitypes.Source { return s }

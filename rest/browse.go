@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/browse"
 	"github.com/linnetmq/linnet/rest/internal/scan"
 )
@@ -24,7 +25,7 @@ type browseAPI struct {
 
 func (api *browseAPI) register(a huma.API) {
 	register(a, operation{
-		id: "browseTopics", method: http.MethodGet, path: "/topics/tree", scope: ScopeRead, tag: "topics",
+		id: "browseTopics", method: http.MethodGet, path: "/topics/tree", scope: apitypes.ScopeRead, tag: "topics",
 		summary: "List one level of topics with their last messages",
 		description: "Merges subscriptions, retained messages, message histories and live traffic. Live messages are recorded only while this endpoint " +
 			"is being polled. Histories are read at most every 10 seconds.",
@@ -35,7 +36,7 @@ func (api *browseAPI) register(a huma.API) {
 		return respond(branch), problemOf(err)
 	})
 	register(a, operation{
-		id: "searchTopics", method: http.MethodGet, path: "/topics/search", scope: ScopeRead, tag: "topics",
+		id: "searchTopics", method: http.MethodGet, path: "/topics/search", scope: apitypes.ScopeRead, tag: "topics",
 		summary:     "Search topics by name or value",
 		description: "Searches the topics that have a value in browseTopics: their names, the first 64 KiB of retained payloads, and the first 256 bytes of other payloads.",
 		errors:      []int{http.StatusServiceUnavailable},

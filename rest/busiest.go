@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/traffic"
 )
 
@@ -16,7 +17,7 @@ type busiestInput struct {
 
 func (api *trafficAPI) busiestOperations(a huma.API) {
 	register(a, operation{
-		id: "listBusiestTopics", method: http.MethodGet, path: "/topics/busiest", scope: ScopeInspect, tag: "topics",
+		id: "listBusiestTopics", method: http.MethodGet, path: "/topics/busiest", scope: apitypes.ScopeInspect, tag: "topics",
 		summary:     "List the topics with the most messages",
 		description: "Messages are counted only while this endpoint is being polled, so repeat the request after a second. Topics longer than 1 KiB are excluded.",
 		errors:      []int{http.StatusServiceUnavailable},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
@@ -27,7 +28,7 @@ type busiestClientsInput struct {
 
 func (api *trafficAPI) busiestClientOperations(a huma.API) {
 	register(a, operation{
-		id: "listBusiestClients", method: http.MethodGet, path: "/stats/clients", scope: ScopeInspect, tag: "stats",
+		id: "listBusiestClients", method: http.MethodGet, path: "/stats/clients", scope: apitypes.ScopeInspect, tag: "stats",
 		summary:     "List the clients with the most messages",
 		description: "Scans all connections, at most once per second, and compares the result with the previous scan, so repeat the request after a second.",
 	}, func(_ context.Context, in *busiestClientsInput) (*body[busiestClients], error) {

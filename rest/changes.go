@@ -24,7 +24,7 @@ type changesInput struct {
 
 func (api *logAPI) changeOperations(a huma.API) {
 	register(a, operation{
-		id: "listChanges", method: http.MethodGet, path: "/changes", scope: ScopeAdmin, tag: "node",
+		id: "listChanges", method: http.MethodGet, path: "/changes", scope: apitypes.ScopeAdmin, tag: "node",
 		summary: "List recent changes made through this API, and who made them",
 		description: "Returns the last 1000 changes, including those from before a restart. The last 1000 requests that published messages or lacked the " +
 			"required scope are stored separately. The audit log has the complete record.",

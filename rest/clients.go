@@ -15,7 +15,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -130,7 +129,7 @@ type clientAPI struct {
 	scans     *scan.Limiter
 	recorder  *recorder.Recorder
 	principal principals
-	users     restext.DeviceUsers // may be nil
+	users     DeviceUsers // may be nil
 }
 
 func (api *clientAPI) register(a huma.API) {
@@ -143,13 +142,13 @@ func (api *clientAPI) register(a huma.API) {
 
 func (api *clientAPI) clientOperations(a huma.API) {
 	register(a, operation{
-		id: "listClients", method: http.MethodGet, path: "/clients", scope: ScopeInspect, tag: "clients",
+		id: "listClients", method: http.MethodGet, path: "/clients", scope: apitypes.ScopeInspect, tag: "clients",
 		summary:     "List clients",
 		description: "Lists sessions, each with its connection, if any. A session that exists throughout the listing appears exactly once.",
 		errors:      []int{http.StatusServiceUnavailable},
 	}, api.listClients)
 	register(a, operation{
-		id: "getClient", method: http.MethodGet, path: "/clients/{client_id}", scope: ScopeInspect, tag: "clients",
+		id: "getClient", method: http.MethodGet, path: "/clients/{client_id}", scope: apitypes.ScopeInspect, tag: "clients",
 		summary: "Get a client", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *getClientInput) (*body[clientView], error) {
 		id := viewOf(ctx).fullID(in.ClientID)
@@ -161,7 +160,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		return respond(v), nil
 	})
 	register(a, operation{
-		id: "disconnectClient", method: http.MethodPost, path: "/clients/{client_id}/disconnect", scope: ScopeAdmin, tag: "clients",
+		id: "disconnectClient", method: http.MethodPost, path: "/clients/{client_id}/disconnect", scope: apitypes.ScopeAdmin, tag: "clients",
 		summary:     "Disconnect a client",
 		description: "The session is handled as if the connection had been lost, and the client's Will is published.",
 		status:      http.StatusAccepted, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
@@ -171,7 +170,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		return nil, problemOf(api.server.Disconnect(viewOf(ctx).fullID(in.ClientID), code, in.Body.Reason))
 	})
 	register(a, operation{
-		id: "deleteClient", method: http.MethodDelete, path: "/clients/{client_id}", scope: ScopeAdmin, tag: "clients",
+		id: "deleteClient", method: http.MethodDelete, path: "/clients/{client_id}", scope: apitypes.ScopeAdmin, tag: "clients",
 		summary:     "Delete a session",
 		description: "Closes the connection and permanently deletes the session with its subscriptions and queued messages.",
 		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
@@ -180,7 +179,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		return nil, problemOf(api.deleteSession(ctx, viewOf(ctx).fullID(in.ClientID)))
 	})
 	register(a, operation{
-		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: ScopeAdmin, tag: "clients",
+		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: apitypes.ScopeAdmin, tag: "clients",
 		summary: "Delete the sessions that match a selection",
 		description: "Works like deleteClient, one page at a time. Repeat the request with the returned cursor until no cursor is returned. At least one of " +
 			"search, username, listener, address, tenant and connected is required. The queues of consumer groups and former members are skipped, and for a tenant, " +

@@ -15,7 +15,7 @@ import (
 
 // queuedMessageView is a message that a client has not acknowledged.
 type queuedMessageView struct {
-	MessageView
+	apitypes.MessageView
 	PayloadBytes int       `json:"payload_bytes"`
 	Publisher    string    `json:"publisher,omitempty" doc:"The publisher's client ID."`
 	Sent         bool      `json:"sent" doc:"Whether the message was sent to the client, or may have been. A purge removes it only with the option sent."`
@@ -51,18 +51,18 @@ type purgeQueuesInput struct {
 
 func (api *clientAPI) queueOperations(a huma.API) {
 	register(a, operation{
-		id: "listClientQueue", method: http.MethodGet, path: "/clients/{client_id}/queue", scope: ScopeInspect, tag: "clients",
+		id: "listClientQueue", method: http.MethodGet, path: "/clients/{client_id}/queue", scope: apitypes.ScopeInspect, tag: "clients",
 		summary: "List a session's queued and unacknowledged messages", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 		description: "Lists the oldest first, and changes nothing. Payloads and properties are included only with the read scope. " +
 			"message_expiry_interval is the remaining time, and 0 for an expired message.",
 	}, api.listQueue)
 	register(a, operation{
-		id: "purgeClientQueue", method: http.MethodPost, path: "/clients/{client_id}/purge", scope: ScopeAdmin, tag: "clients",
+		id: "purgeClientQueue", method: http.MethodPost, path: "/clients/{client_id}/purge", scope: apitypes.ScopeAdmin, tag: "clients",
 		summary: "Remove a session's unsent messages", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 		description: "The session keeps its subscriptions and its connection. After an error, some messages may have been removed; repeat the request.",
 	}, api.purgeQueue)
 	register(a, operation{
-		id: "purgeQueues", method: http.MethodPost, path: "/queues/purge", scope: ScopeAdmin, tag: "clients",
+		id: "purgeQueues", method: http.MethodPost, path: "/queues/purge", scope: apitypes.ScopeAdmin, tag: "clients",
 		summary: "Remove the messages of some topics from all sessions", errors: []int{http.StatusServiceUnavailable},
 		description: "Purges the session of every client, for example to withdraw a broadcast. The queues of bridges, rules and consumer groups " +
 			"do not change, nor do delayed messages; in_bridges and delayed count what stays in MQTT bridges and delays. " +
@@ -71,7 +71,7 @@ func (api *clientAPI) queueOperations(a huma.API) {
 }
 
 func (api *clientAPI) listQueue(ctx context.Context, in *listQueueInput) (*body[queuePage], error) {
-	v, mayRead := viewOf(ctx), identityOf(ctx).may(ScopeRead)
+	v, mayRead := viewOf(ctx), identityOf(ctx).may(apitypes.ScopeRead)
 	page, err := api.server.QueuedMessages(ctx, v.fullID(in.ClientID), in.Cursor, in.Limit)
 	if err != nil {
 		return nil, problemOf(err)
@@ -88,7 +88,7 @@ func (api *clientAPI) listQueue(ctx context.Context, in *listQueueInput) (*body[
 func (v tenantView) queuedMessage(m mqtt.QueuedMessage, withContent bool) queuedMessageView {
 	view := v.message(m.Packet)
 	if !withContent {
-		view = MessageView{Topic: view.Topic, QoS: view.QoS, Retain: view.Retain, MessageExpiryInterval: view.MessageExpiryInterval}
+		view = apitypes.MessageView{Topic: view.Topic, QoS: view.QoS, Retain: view.Retain, MessageExpiryInterval: view.MessageExpiryInterval}
 	}
 	return queuedMessageView{
 		MessageView: view, PayloadBytes: len(m.Packet.Payload), Publisher: v.localID(m.Publisher), Sent: m.Sent, Shared: m.Shared, QueuedAt: m.QueuedAt.UTC(),

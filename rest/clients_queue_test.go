@@ -7,6 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestClientQueue(t *testing.T) {
@@ -20,11 +21,11 @@ func TestClientQueue(t *testing.T) {
 		operator.Publish("acme/cmd/"+last, "secret", 1, false)
 	}
 	const full = "/clients/@acme%2Fd"
-	tenant, reader := a.keyOf("acme"), as(a.token(ScopeRead))
+	tenant, reader := a.keyOf("acme"), as(a.token(apitypes.ScopeRead))
 
 	a.expect("GET "+full+"/queue?limit=2", "", 200, `"publisher":"hidden","sent":false,"queued_at":"20`, reader)
 	a.expect("GET /clients/d/queue", "", 200, `{"topic":"cmd/a","payload":"secret","qos":1,"payload_bytes":6,"sent":true,`, tenant)
-	if text := a.expect("GET "+full+"/queue", "", 200, `"acme/cmd/c"`, as(a.token(ScopeInspect))); strings.Contains(text, "secret") {
+	if text := a.expect("GET "+full+"/queue", "", 200, `"acme/cmd/c"`, as(a.token(apitypes.ScopeInspect))); strings.Contains(text, "secret") {
 		t.Errorf("the inspect scope shows payloads: %s", text)
 	}
 	a.expect("GET "+full+"/queue?cursor=x", "", 422, "invalid cursor")

@@ -276,7 +276,7 @@ func (c *clientView) addDevice(view tenantView, d *recorder.Device) {
 
 func (api *clientAPI) forgetOperation(a huma.API) {
 	register(a, operation{
-		id: "forgetClient", method: http.MethodPost, path: "/clients/{client_id}/forget", scope: ScopeAdmin, tag: "clients",
+		id: "forgetClient", method: http.MethodPost, path: "/clients/{client_id}/forget", scope: apitypes.ScopeAdmin, tag: "clients",
 		summary:     "Remove a client without a session from the list",
 		description: "The client is listed again when it connects. Returns 409 if it has a session; deleteClient removes both.",
 		errors:      []int{http.StatusNotFound, http.StatusConflict},

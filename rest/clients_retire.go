@@ -12,7 +12,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/recorder"
@@ -33,14 +32,14 @@ func (api *clientAPI) retireOperations(a huma.API) {
 	const path = "/clients/{client_id}/retirement"
 	failures := []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable}
 	register(a, operation{
-		id: "planRetirement", method: http.MethodGet, path: path, scope: ScopeAdmin, tag: "clients",
+		id: "planRetirement", method: http.MethodGet, path: path, scope: apitypes.ScopeAdmin, tag: "clients",
 		summary: "Show what retiring a device can remove", errors: failures,
 	}, func(ctx context.Context, in *ClientInput) (*body[apitypes.RetirementPlan], error) {
 		plan, err := api.planRetirement(ctx, in.ClientID)
 		return respond(plan), err
 	})
 	register(a, operation{
-		id: "retireClient", method: http.MethodPost, path: path, scope: ScopeAdmin, tag: "clients",
+		id: "retireClient", method: http.MethodPost, path: path, scope: apitypes.ScopeAdmin, tag: "clients",
 		summary: "Retire a device", errors: failures,
 		description: "Deletes its session and list entry, and optionally its user and certificates. Returns 409 if the request does not match the current plan.",
 	}, api.retire)
@@ -122,7 +121,7 @@ func checkRetirement(r *apitypes.Retirement, plan *apitypes.RetirementPlan) erro
 	return nil
 }
 
-func (api *clientAPI) retire(ctx context.Context, in *retireInput) (*restext.Warnings, error) {
+func (api *clientAPI) retire(ctx context.Context, in *retireInput) (*apitypes.Warnings, error) {
 	r := &in.Body
 	addAudit(ctx, slog.String("client_id", in.ClientID))
 	plan, err := api.planRetirement(ctx, in.ClientID)
@@ -154,5 +153,13 @@ func (api *clientAPI) retire(ctx context.Context, in *retireInput) (*restext.War
 		return nil, problemOf(fmt.Errorf("cannot delete the session, so retire the device again: %w", err))
 	}
 	api.recorder.ForgetDevice(in.ClientID)
-	return restext.Warn(warnings), nil
+	return Warn(warnings), nil
+}
+
+// DeviceUsers manages the users of devices that are being retired.
+type DeviceUsers interface {
+	// Plan adds the certificates, warnings and actions for plan.Username, except for keeping it. tenant is that of the device.
+	Plan(plan *apitypes.RetirementPlan, tenant string) error
+	// Retire applies one of those actions, and returns when it is in effect.
+	Retire(ctx context.Context, r *apitypes.Retirement) (warnings []string, err error)
 }

@@ -7,25 +7,27 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // memoryCluster is a cluster without machines.
 type memoryCluster struct {
 	mu    sync.Mutex
-	state ClusterState
+	state apitypes.ClusterState
 }
 
 // newMemoryCluster has these machines, and the first one leads.
 func newMemoryCluster(addresses ...string) *memoryCluster {
-	m := &memoryCluster{state: ClusterState{Clustered: true, Machine: addresses[0], Leader: addresses[0], Problems: []string{}}}
+	m := &memoryCluster{state: apitypes.ClusterState{Clustered: true, Machine: addresses[0], Leader: addresses[0], Problems: []string{}}}
 	for _, a := range addresses {
-		m.state.Machines = append(m.state.Machines, ClusterMachine{Address: a, State: "follows", Problems: []string{}})
+		m.state.Machines = append(m.state.Machines, apitypes.ClusterMachine{Address: a, State: "follows", Problems: []string{}})
 	}
 	m.state.Machines[0].State = "leads"
 	return m
 }
 
-func (m *memoryCluster) State() ClusterState {
+func (m *memoryCluster) State() apitypes.ClusterState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.state
@@ -36,7 +38,7 @@ func (m *memoryCluster) State() ClusterState {
 func (m *memoryCluster) Add(_ context.Context, address string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state.Machines = append(m.state.Machines, ClusterMachine{Address: address, State: "joining", Problems: []string{}})
+	m.state.Machines = append(m.state.Machines, apitypes.ClusterMachine{Address: address, State: "joining", Problems: []string{}})
 	return nil
 }
 
@@ -45,7 +47,7 @@ func (m *memoryCluster) find(address string) (int, error) {
 	if address == m.state.Leader {
 		return 0, errors.New("it leads")
 	}
-	i := slices.IndexFunc(m.state.Machines, func(c ClusterMachine) bool { return c.Address == address })
+	i := slices.IndexFunc(m.state.Machines, func(c apitypes.ClusterMachine) bool { return c.Address == address })
 	if i < 0 {
 		return 0, ErrNoMachine
 	}
@@ -93,7 +95,7 @@ func TestClusterRevocation(t *testing.T) {
 	want[any](a, 204, "PUT", "/api/v1/cluster/revoked/a%2Fb", "")
 	want[any](a, 204, "PUT", "/api/v1/cluster/revoked/c", "")
 	want[any](a, 204, "DELETE", "/api/v1/cluster/revoked/c", "")
-	if s := want[ClusterState](a, 200, "GET", "/api/v1/cluster", ""); !slices.Equal(s.Revoked, []string{"a/b"}) {
+	if s := want[apitypes.ClusterState](a, 200, "GET", "/api/v1/cluster", ""); !slices.Equal(s.Revoked, []string{"a/b"}) {
 		t.Errorf("revoked: %q", s.Revoked)
 	}
 	want[any](newTestAPI(t), 409, "PUT", "/api/v1/cluster/revoked/c", "")
@@ -115,10 +117,10 @@ func TestCluster(t *testing.T) {
 	a := newTestAPI(t, func(o *Options) { o.Cluster = newMemoryCluster("a:1", "b:1", "c:1") })
 	want[any](a, 204, "POST", "/api/v1/cluster/machines", `{"address":"[::1]:7401"}`)
 	want[any](a, 204, "DELETE", "/api/v1/cluster/machines/b:1", "")
-	if next := want[ClusterSuccessor](a, 200, "POST", "/api/v1/cluster/transfer", ""); next.Machine != "c:1" {
+	if next := want[apitypes.ClusterSuccessor](a, 200, "POST", "/api/v1/cluster/transfer", ""); next.Machine != "c:1" {
 		t.Errorf("%+v leads next", next)
 	}
-	s := want[ClusterState](a, 200, "GET", "/api/v1/cluster", "")
+	s := want[apitypes.ClusterState](a, 200, "GET", "/api/v1/cluster", "")
 	if !s.Clustered || s.Leader != "c:1" || len(s.Machines) != 3 || s.Machines[2].Address != "[::1]:7401" {
 		t.Errorf("%+v", s)
 	}
@@ -139,7 +141,7 @@ func TestCluster(t *testing.T) {
 func TestNoCluster(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t)
-	if s := want[ClusterState](a, 200, "GET", "/api/v1/cluster", ""); s.Clustered || s.Machines == nil {
+	if s := want[apitypes.ClusterState](a, 200, "GET", "/api/v1/cluster", ""); s.Clustered || s.Machines == nil {
 		t.Errorf("%+v", s)
 	}
 	if status, text := a.text("POST", "/api/v1/cluster/transfer", ""); status != 409 || !strings.Contains(text, "not part of a cluster") {

@@ -3,6 +3,8 @@ package rest
 import (
 	"slices"
 	"testing"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // comqtt's blacklist are the bans of a client identifier alone.
@@ -35,9 +37,9 @@ func TestComqttBlacklist(t *testing.T) {
 		if text := want[string](a, 500, method, "/api/v1/mqtt/blacklist/fail", ""); text == "" {
 			t.Errorf("%s that fails: no text", method)
 		}
-		want[any](a, 403, method, "/api/v1/mqtt/blacklist/x", "", as(a.token(ScopeRead)))
+		want[any](a, 403, method, "/api/v1/mqtt/blacklist/x", "", as(a.token(apitypes.ScopeRead)))
 	}
-	want[[]string](a, 200, "GET", "/api/v1/mqtt/blacklist", "", as(a.token(ScopeRead)))
+	want[[]string](a, 200, "GET", "/api/v1/mqtt/blacklist", "", as(a.token(apitypes.ScopeRead)))
 	none := newTestAPI(t)
 	want[[]string](none, 200, "GET", "/api/v1/mqtt/blacklist", "")
 	want[string](none, 501, "POST", "/api/v1/mqtt/blacklist/c", "")

@@ -9,14 +9,14 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // configListAPI implements the operations that edit the bridges or the histories in the configuration file.
 type configListAPI struct {
-	file      restext.ListFile // may be nil
-	list      string           // its key in the file
-	one, many string           // for operation IDs
+	file      ListFile // may be nil
+	list      string   // its key in the file
+	one, many string   // for operation IDs
 }
 
 type configEntryText struct {
@@ -49,46 +49,46 @@ func (api *configListAPI) register(a huma.API) {
 		return "", nil
 	}}
 	register(a, operation{
-		id: "listWritten" + api.many, method: http.MethodGet, path: path, scope: ScopeAdmin, tag: api.list,
+		id: "listWritten" + api.many, method: http.MethodGet, path: path, scope: apitypes.ScopeAdmin, tag: api.list,
 		summary: "List the " + many + " as written in the configuration file",
-	}, func(context.Context, *struct{}) (*body[restext.ConfigEntries], error) {
+	}, func(context.Context, *struct{}) (*body[apitypes.ConfigEntries], error) {
 		return respond(api.entries()), nil
 	})
 	register(a, operation{
-		id: "add" + api.one, method: http.MethodPost, path: path, scope: ScopeAdmin, tag: api.list,
+		id: "add" + api.one, method: http.MethodPost, path: path, scope: apitypes.ScopeAdmin, tag: api.list,
 		summary: "Add a " + one, description: about, status: http.StatusCreated, errors: []int{http.StatusConflict, http.StatusServiceUnavailable},
-	}, func(ctx context.Context, in *addEntryInput) (*body[restext.ConfigEntry], error) {
+	}, func(ctx context.Context, in *addEntryInput) (*body[apitypes.ConfigEntry], error) {
 		entry.mu.Lock()
 		defer entry.mu.Unlock()
-		return api.change(ctx, restext.EntryChange{Text: in.Body.Text})
+		return api.change(ctx, EntryChange{Text: in.Body.Text})
 	})
 	register(a, operation{
-		id: "change" + api.one, method: http.MethodPatch, path: path + "/{name}", scope: ScopeAdmin, tag: api.list, edits: entry,
+		id: "change" + api.one, method: http.MethodPatch, path: path + "/{name}", scope: apitypes.ScopeAdmin, tag: api.list, edits: entry,
 		summary: "Change a " + one, description: about, errors: problems,
-	}, func(ctx context.Context, in *changeEntryInput) (*body[restext.ConfigEntry], error) {
-		return api.change(ctx, restext.EntryChange{Name: in.Name, Text: in.Body.Text})
+	}, func(ctx context.Context, in *changeEntryInput) (*body[apitypes.ConfigEntry], error) {
+		return api.change(ctx, EntryChange{Name: in.Name, Text: in.Body.Text})
 	})
 	register(a, operation{
-		id: "remove" + api.one, method: http.MethodDelete, path: path + "/{name}", scope: ScopeAdmin, tag: api.list, edits: entry,
+		id: "remove" + api.one, method: http.MethodDelete, path: path + "/{name}", scope: apitypes.ScopeAdmin, tag: api.list, edits: entry,
 		summary: "Remove a " + one + " from the configuration", description: about + " Its messages stay in the store.", errors: problems,
 	}, func(ctx context.Context, in *RuleInput) (*struct{}, error) {
-		_, err := api.change(ctx, restext.EntryChange{Name: in.Name, Delete: true})
+		_, err := api.change(ctx, EntryChange{Name: in.Name, Delete: true})
 		return nil, err
 	})
 	register(a, operation{
-		id: "test" + api.one, method: http.MethodPost, path: path + "/test", scope: ScopeAdmin, tag: api.list,
+		id: "test" + api.one, method: http.MethodPost, path: path + "/test", scope: apitypes.ScopeAdmin, tag: api.list,
 		summary: "Test a " + one + " without saving it", errors: problems,
 	}, api.test)
 }
 
 const noListFile = "this server does not load its configuration from a file"
 
-func (api *configListAPI) entries() restext.ConfigEntries {
-	all := restext.ConfigEntries{ReadOnly: noListFile}
+func (api *configListAPI) entries() apitypes.ConfigEntries {
+	all := apitypes.ConfigEntries{ReadOnly: noListFile}
 	if api.file != nil {
 		all = api.file.ReadList(api.list)
 	}
-	all.Entries = append([]restext.ConfigEntry{}, all.Entries...)
+	all.Entries = append([]apitypes.ConfigEntry{}, all.Entries...)
 	for i := range all.Entries {
 		version, _ := versionOf(all.Entries[i].Text) // strings always encode
 		all.Entries[i].ETag = `"` + version + `"`
@@ -97,7 +97,7 @@ func (api *configListAPI) entries() restext.ConfigEntries {
 }
 
 // entry returns the entry with a name, or nil.
-func (api *configListAPI) entry(name string) *restext.ConfigEntry {
+func (api *configListAPI) entry(name string) *apitypes.ConfigEntry {
 	for _, e := range api.entries().Entries {
 		if e.Name == name {
 			return &e
@@ -107,14 +107,14 @@ func (api *configListAPI) entry(name string) *restext.ConfigEntry {
 }
 
 // change applies a change, and adds the old and the new text to the audit log, both without secrets.
-func (api *configListAPI) change(ctx context.Context, c restext.EntryChange) (*body[restext.ConfigEntry], error) {
+func (api *configListAPI) change(ctx context.Context, c EntryChange) (*body[apitypes.ConfigEntry], error) {
 	if api.file == nil {
 		return nil, huma.Error409Conflict(noListFile)
 	}
 	if before := api.entry(c.Name); before != nil {
 		addAudit(ctx, slog.String("before", before.Text))
 	}
-	var tested restext.ConfigEntryTest
+	var tested apitypes.ConfigEntryTest
 	if !c.Delete {
 		tested, _ = api.file.TestEntry(ctx, api.list, c, false) // ChangeEntry reports errors
 	}
@@ -131,13 +131,13 @@ func (api *configListAPI) change(ctx context.Context, c restext.EntryChange) (*b
 	return respond(*after), nil
 }
 
-func (api *configListAPI) test(ctx context.Context, in *testEntryInput) (*body[restext.ConfigEntryTest], error) {
+func (api *configListAPI) test(ctx context.Context, in *testEntryInput) (*body[apitypes.ConfigEntryTest], error) {
 	if api.file == nil {
 		return nil, huma.Error409Conflict(noListFile)
 	}
 	ctx, cancel := context.WithTimeout(ctx, bridgeTryTimeout)
 	defer cancel()
-	result, err := api.file.TestEntry(ctx, api.list, restext.EntryChange{Name: in.Body.Replaces, Text: in.Body.Text}, !in.Body.ValidateOnly)
+	result, err := api.file.TestEntry(ctx, api.list, EntryChange{Name: in.Body.Replaces, Text: in.Body.Text}, !in.Body.ValidateOnly)
 	return respond(result), fileProblem(err)
 }
 
@@ -146,12 +146,12 @@ func fileProblem(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, ErrNoRule), errors.Is(err, restext.ErrNoEntry):
+	case errors.Is(err, ErrNoRule), errors.Is(err, ErrNoEntry):
 		return huma.Error404NotFound(err.Error())
-	case errors.Is(err, restext.ErrNotReplicated):
+	case errors.Is(err, ErrNotReplicated):
 		return huma.Error503ServiceUnavailable(err.Error())
-	case errors.Is(err, ErrBadRule), errors.Is(err, restext.ErrBadEntry):
-		return restext.Invalid(err)
+	case errors.Is(err, ErrBadRule), errors.Is(err, ErrBadEntry):
+		return Invalid(err)
 	}
 	return huma.Error409Conflict(err.Error())
 }

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -103,7 +102,7 @@ func (h *Handler) bindTenant(who *identity) error {
 		err = h.tenantLogins.check(who, t)
 	}
 	if err == nil {
-		who.view = tenantView{h.server.Tenants(), t, restext.Of(&h.options).Reserved}
+		who.view = tenantView{h.server.Tenants(), t, h.options.Reserved}
 		who.proof += "\x00" + who.tenant + "\x00" + t.CreatedAt().UTC().Format(time.RFC3339Nano)
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/compat"
 )
 
@@ -270,7 +271,7 @@ func TestLimitsOfConfinedKeys(t *testing.T) {
 	t.Parallel()
 	a := newTenantAPI(t)
 	key := a.keyOf("acme")
-	_, reader, _ := a.keys.CreateForTenant("acme", "reader", []Scope{ScopeRead}, time.Time{})
+	_, reader, _ := a.keys.CreateForTenant("acme", "reader", []apitypes.Scope{apitypes.ScopeRead}, time.Time{})
 	a.expect("POST /publish", `{"topic":"t"}`, 403, "scope publish", as(reader))
 	a.expect("PATCH /tenants/acme", `{"quota":{"retained_bytes":1}}`, 200, "")
 	a.expect("POST /publish", `{"topic":"t","payload":"too much","qos":1,"retain":true}`, 429, "quota", key)

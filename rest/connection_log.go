@@ -51,13 +51,13 @@ func (api *logAPI) register(a huma.API) {
 
 func (api *logAPI) connectionLogOperations(a huma.API) {
 	register(a, operation{
-		id: "listEndedConnections", method: http.MethodGet, path: "/connections/ended", scope: ScopeInspect, tag: "clients",
+		id: "listEndedConnections", method: http.MethodGet, path: "/connections/ended", scope: apitypes.ScopeInspect, tag: "clients",
 		summary: "List recently closed connections and their reasons",
 		description: "Returns the last 1000 closed and the last 1000 refused connections, including those from before a restart. With client_id, also " +
 			"returns that client's last five connections and its last refusal for each reason.",
 	}, api.listEnded)
 	register(a, operation{
-		id: "listConnectionsByClient", method: http.MethodGet, path: "/connections/clients", scope: ScopeInspect, tag: "clients",
+		id: "listConnectionsByClient", method: http.MethodGet, path: "/connections/clients", scope: apitypes.ScopeInspect, tag: "clients",
 		summary: "Summarize closed and refused connections by client and reason",
 		description: "Includes connections from before a restart. The broker stores the last 10,000 regular clients, 1000 clients that connected only once " +
 			"and briefly, and 1000 clients that were never accepted.",

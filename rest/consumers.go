@@ -31,7 +31,7 @@ type consumerGroupInput struct {
 
 func (api *consumerAPI) register(a huma.API) {
 	register(a, operation{
-		id: "listConsumerGroups", method: http.MethodGet, path: "/consumers", scope: ScopeInspect, tag: "consumers",
+		id: "listConsumerGroups", method: http.MethodGet, path: "/consumers", scope: apitypes.ScopeInspect, tag: "consumers",
 		summary: "List the consumer groups, with their lag and workers",
 	}, func(ctx context.Context, _ *struct{}) (*body[consumerGroupList], error) {
 		list := consumerGroupList{Consumers: []apitypes.ConsumerGroup{}}
@@ -43,7 +43,7 @@ func (api *consumerAPI) register(a huma.API) {
 		return respond(list), nil
 	})
 	register(a, operation{
-		id: "getConsumerGroup", method: http.MethodGet, path: "/consumers/{name}", scope: ScopeInspect, tag: "consumers",
+		id: "getConsumerGroup", method: http.MethodGet, path: "/consumers/{name}", scope: apitypes.ScopeInspect, tag: "consumers",
 		summary: "Get a consumer group", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *consumerGroupInput) (*body[apitypes.ConsumerGroup], error) {
 		g, err := api.find(in.Name)
@@ -57,7 +57,7 @@ func (api *consumerAPI) register(a huma.API) {
 		return respond(view), nil
 	})
 	register(a, operation{
-		id: "getConsumerSeries", method: http.MethodGet, path: "/consumers/{name}/series", scope: ScopeInspect, tag: "consumers",
+		id: "getConsumerSeries", method: http.MethodGet, path: "/consumers/{name}/series", scope: apitypes.ScopeInspect, tag: "consumers",
 		summary: "Get the lag and rates of a consumer group during the last hour", errors: []int{http.StatusNotFound},
 	}, func(_ context.Context, in *consumerGroupInput) (*body[consumerSeries], error) {
 		g, err := api.find(in.Name)

@@ -29,20 +29,20 @@ type skipInput struct {
 func (api *consumerAPI) registerActions(a huma.API) {
 	refusals := []int{http.StatusNotFound, http.StatusConflict}
 	register(a, operation{
-		id: "previewConsumerReplay", method: http.MethodPost, path: "/consumers/{name}/replay/preview", scope: ScopeAdmin, tag: "consumers",
+		id: "previewConsumerReplay", method: http.MethodPost, path: "/consumers/{name}/replay/preview", scope: apitypes.ScopeAdmin, tag: "consumers",
 		summary: "Count the messages that a replay would deliver", errors: refusals, readOnly: true,
 	}, func(ctx context.Context, in *replayInput) (*body[apitypes.ConsumerReplay], error) {
 		return api.replay(ctx, in, true)
 	})
 	register(a, operation{
-		id: "replayIntoConsumerGroup", method: http.MethodPost, path: "/consumers/{name}/replay", scope: ScopeAdmin, tag: "consumers",
+		id: "replayIntoConsumerGroup", method: http.MethodPost, path: "/consumers/{name}/replay", scope: apitypes.ScopeAdmin, tag: "consumers",
 		summary: "Append messages from a history to the queue of a consumer group", errors: refusals,
 		description: "A history must cover the group's filter. The messages are mixed with new ones. Nothing is evicted: if the response has next, messages are left.",
 	}, func(ctx context.Context, in *replayInput) (*body[apitypes.ConsumerReplay], error) {
 		return api.replay(ctx, in, false)
 	})
 	register(a, operation{
-		id: "skipFailingMessage", method: http.MethodPost, path: "/consumers/{name}/skip", scope: ScopeAdmin, tag: "consumers",
+		id: "skipFailingMessage", method: http.MethodPost, path: "/consumers/{name}/skip", scope: apitypes.ScopeAdmin, tag: "consumers",
 		summary: "Dead-letter a message that workers keep failing at", errors: refusals,
 		description: "If a worker has the message, it is dead-lettered when it comes back.",
 	}, api.skip)

@@ -19,7 +19,7 @@ import (
 type delayedView struct {
 	ID  int64     `json:"id"`
 	Due time.Time `json:"due" doc:"When the message will be published."`
-	MessageView
+	apitypes.MessageView
 	Publisher string `json:"publisher,omitempty" doc:"The publisher's client ID."`
 	Username  string `json:"username,omitempty"`
 }
@@ -59,14 +59,14 @@ type delayedAPI struct{ server *mqtt.Server }
 
 func (api *delayedAPI) register(a huma.API) {
 	register(a, operation{
-		id: "listDelayed", method: http.MethodGet, path: "/delayed", scope: ScopeRead, tag: "delayed",
+		id: "listDelayed", method: http.MethodGet, path: "/delayed", scope: apitypes.ScopeRead, tag: "delayed",
 		summary: "List pending delayed messages",
 	}, func(ctx context.Context, in *listDelayedInput) (*body[delayedPage], error) {
 		page, err := api.delayedPage(viewOf(ctx), in, viewOf(ctx).mayRead)
 		return respond(page), problemOf(err)
 	})
 	register(a, operation{
-		id: "deleteDelayed", method: http.MethodDelete, path: "/delayed/{id}", scope: ScopeAdmin, tag: "delayed",
+		id: "deleteDelayed", method: http.MethodDelete, path: "/delayed/{id}", scope: apitypes.ScopeAdmin, tag: "delayed",
 		summary: "Delete a delayed message", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *delayedInput) (*struct{}, error) {
 		addAudit(ctx, slog.Int64("id", in.ID))
@@ -77,7 +77,7 @@ func (api *delayedAPI) register(a huma.API) {
 		return nil, problemOf(err)
 	})
 	register(a, operation{
-		id: "clearDelayed", method: http.MethodDelete, path: "/delayed", scope: ScopeAdmin, tag: "delayed",
+		id: "clearDelayed", method: http.MethodDelete, path: "/delayed", scope: apitypes.ScopeAdmin, tag: "delayed",
 		summary: "Delete delayed messages by topic or publisher",
 		description: "At least one of filter, publisher and username is required. Deletes one page at a time. Repeat the request with the returned cursor " +
 			"until no cursor is returned.", errors: []int{http.StatusServiceUnavailable},

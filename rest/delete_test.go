@@ -50,7 +50,7 @@ func TestDeleteClients(t *testing.T) {
 	if status, _ := a.text("DELETE", "/api/v1/clients?limit=5", ""); status != 422 {
 		t.Errorf("without a selection: %d", status)
 	}
-	if status, _ := a.text("DELETE", "/api/v1/clients?search=old", "", as(a.token(ScopeRead))); status != 403 {
+	if status, _ := a.text("DELETE", "/api/v1/clients?search=old", "", as(a.token(apitypes.ScopeRead))); status != 403 {
 		t.Errorf("with a key that may only read: %d", status)
 	}
 	if n := deleteAll(a, "/api/v1/clients?search=old"); n != 4 {

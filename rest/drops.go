@@ -28,7 +28,7 @@ type dropsInput struct {
 
 func (api *logAPI) dropOperations(a huma.API) {
 	register(a, operation{
-		id: "listDrops", method: http.MethodGet, path: "/drops", scope: ScopeInspect, tag: "clients",
+		id: "listDrops", method: http.MethodGet, path: "/drops", scope: apitypes.ScopeInspect, tag: "clients",
 		summary:     "List lost messages by reason and by client, and refused publishes and subscriptions",
 		description: "The counts survive reconnects and restarts. Deliveries that the ACL withheld are counted separately, and only at QoS 1 and 2. The broker stores the 5000 most recently affected clients.",
 	}, func(_ context.Context, in *dropsInput) (*body[dropList], error) {

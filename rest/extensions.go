@@ -2,17 +2,27 @@ package rest
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// extensionHolder lets Options embed a restext.Holder as an unexported field.
-type extensionHolder = restext.Holder //nolint:unused // package restext calls its method
+// Routes is a group of additional operations with one OpenAPI tag.
+type Routes struct {
+	Tag      string
+	Register func(Host)
+}
 
-// extensionAPI registers the operations that were added with restext.AddRoutes.
+// AddRoutes makes New call register. Its operations get the given OpenAPI tag.
+func (o *Options) AddRoutes(tag string, register func(Host)) {
+	o.Routes = append(slices.Clip(o.Routes), Routes{tag, register}) // copies of o share the array
+}
+
+// extensionAPI registers Options.Routes.
 type extensionAPI struct {
 	handler *Handler
 	users   *userAPI
@@ -20,26 +30,104 @@ type extensionAPI struct {
 }
 
 func (api *extensionAPI) register(a huma.API) {
-	h := api.handler
-	for _, routes := range restext.Of(&h.options).Routes {
-		routes.Register(restext.Host{
-			API: a, Audit: requireAudit, SkipAudit: skipAudit, RecordChange: h.auditor.recordChange, Problem: problemOf, Matches: etagMatches,
-			Tenant:          func(ctx context.Context) string { return identityOf(ctx).tenant },
-			CheckNewAccount: h.tenantLogins.checkNewAccount,
-			CheckPassword:   h.tenantLogins.checkPassword,
-			ReviewUsers:     func(review func(string) []string) { api.users.review = review },
-			SetDeviceUsers:  func(users restext.DeviceUsers) { api.clients.users = users },
-			SetUserRemoved:  h.recorder.SetUserRemoved,
-			Handle: func(pattern string, handler http.HandlerFunc) {
-				h.mux.HandleFunc(pattern, h.requireScope(ScopeAdmin, handler))
-			},
-			IsAdmin: func(ctx context.Context) bool { return identityOf(ctx).may(ScopeAdmin) },
-			DescribeFor: func(scope, id, method, path, summary string) huma.Operation {
-				return (&operation{id: id, method: method, path: path, summary: summary, scope: Scope(scope), tag: routes.Tag}).describe(a)
-			},
-			Describe: func(id, method, path, summary string) huma.Operation {
-				return (&operation{id: id, method: method, path: path, summary: summary, scope: ScopeAdmin, tag: routes.Tag}).describe(a)
-			},
-		})
+	for _, routes := range api.handler.options.Routes {
+		routes.Register(Host{API: a, tag: routes.Tag, handler: api.handler, users: api.users, clients: api.clients})
 	}
 }
+
+// Host is the management API, as additional operations see it.
+type Host struct {
+	API huma.API
+
+	tag     string
+	handler *Handler
+	users   *userAPI
+	clients *clientAPI
+
+	enabled  func() bool // nil for always
+	disabled string
+}
+
+// While returns a host whose routes respond with 404 and the given message while enabled returns false.
+func (h Host) While(enabled func() bool, disabled string) Host {
+	h.enabled = enabled
+	h.disabled = disabled
+	return h
+}
+
+func (h Host) isDisabled() bool { return h.enabled != nil && !h.enabled() }
+
+// Describe returns an operation that requires the admin scope. path is relative to /api/v1.
+func (h Host) Describe(id, method, path, summary string) huma.Operation {
+	return h.DescribeFor(apitypes.ScopeAdmin, id, method, path, summary)
+}
+
+// DescribeFor is like Describe for another scope.
+func (h Host) DescribeFor(scope apitypes.Scope, id, method, path, summary string) huma.Operation {
+	op := (&operation{id: id, method: method, path: path, summary: summary, scope: scope, tag: h.tag}).describe(h.API)
+	op.Middlewares = append(op.Middlewares, func(ctx huma.Context, next func(huma.Context)) {
+		if h.isDisabled() {
+			ctx.SetHeader(apitypes.CodeHeader, apitypes.CodeUnknownPath)
+			_ = huma.WriteErr(h.API, ctx, http.StatusNotFound, h.disabled) // fails only if the client is gone
+			return
+		}
+		next(ctx)
+	})
+	return op
+}
+
+// Handle adds a route that requires the admin scope and is not in the OpenAPI document. pattern is as for http.ServeMux.
+func (h Host) Handle(pattern string, handler http.HandlerFunc) {
+	h.handler.mux.HandleFunc(pattern, h.handler.requireScope(apitypes.ScopeAdmin, func(w http.ResponseWriter, r *http.Request) {
+		if h.isDisabled() {
+			w.Header().Set(apitypes.CodeHeader, apitypes.CodeUnknownPath)
+			http.Error(w, h.disabled, http.StatusNotFound)
+			return
+		}
+		handler(w, r)
+	}))
+}
+
+// IsAdmin reports whether a request's login has the admin scope.
+func (Host) IsAdmin(ctx context.Context) bool { return identityOf(ctx).may(apitypes.ScopeAdmin) }
+
+// Tenant returns the tenant that a request's login is confined to, or "". This package lists the routes that accept such logins.
+func (Host) Tenant(ctx context.Context) string { return identityOf(ctx).tenant }
+
+// Audit adds attributes to the audit log line of a request, which is then written even for a GET.
+func (Host) Audit(ctx context.Context, attrs ...slog.Attr) { requireAudit(ctx, attrs...) }
+
+// SkipAudit omits the audit log line of a request.
+func (Host) SkipAudit(ctx context.Context) { skipAudit(ctx) }
+
+// RecordChange writes an audit log line for a change that was not requested over HTTP.
+func (h Host) RecordChange(ctx context.Context, status int, attrs ...slog.Attr) {
+	h.handler.auditor.recordChange(ctx, status, attrs...)
+}
+
+// CheckNewAccount returns an error if an account with this name could not log in to a tenant, which may be "".
+func (h Host) CheckNewAccount(name, tenant string) error {
+	return h.handler.tenantLogins.checkNewAccount(name, tenant)
+}
+
+// CheckPassword returns an error if an account's current password belongs to an earlier tenant with that name.
+func (h Host) CheckPassword(name, tenant string) error {
+	return h.handler.tenantLogins.checkPassword(name, tenant)
+}
+
+// ReviewUsers sets the function that returns the warnings after the routes under /users have changed a user.
+func (h Host) ReviewUsers(review func(username string) []string) { h.users.review = review }
+
+// SetDeviceUsers lets retiring a device include its user.
+func (h Host) SetDeviceUsers(users DeviceUsers) { h.clients.users = users }
+
+// SetUserRemoved tells the list of clients that a user was deleted, or can log in again.
+func (h Host) SetUserRemoved(username string, removed bool) {
+	h.handler.recorder.SetUserRemoved(username, removed)
+}
+
+// Problem converts an error to a response.
+func (Host) Problem(err error) error { return problemOf(err) }
+
+// Matches reports whether an If-Match header contains a version.
+func (Host) Matches(header, version string) bool { return etagMatches(header, version) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
 
@@ -20,7 +21,7 @@ type failedLoginsInput struct {
 
 func (api *logAPI) failedLoginOperations(a huma.API) {
 	register(a, operation{
-		id: "listRefusedLogins", method: http.MethodGet, path: "/logins/refused", scope: ScopeAdmin, tag: "node",
+		id: "listRefusedLogins", method: http.MethodGet, path: "/logins/refused", scope: apitypes.ScopeAdmin, tag: "node",
 		summary:     "List recent failed logins to this API",
 		description: "Returns the last 1000 failed logins, including unauthenticated change requests. The audit log records up to 20 per minute.",
 	}, func(_ context.Context, in *failedLoginsInput) (*body[failedLoginList], error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/scan"
 	"github.com/linnetmq/linnet/test/golden"
 )
@@ -181,7 +182,7 @@ func TestGmqttLogin(t *testing.T) {
 	if status, _ := a.text("GET", "/clients", "", func(r *http.Request) { r.SetBasicAuth("ann", "secret") }); status != 200 {
 		t.Errorf("a user of the configuration: %d", status)
 	}
-	if status, text := a.text("POST", "/publish", "", as(a.token(ScopeRead))); status != 403 || text != "this request requires the scope publish" {
+	if status, text := a.text("POST", "/publish", "", as(a.token(apitypes.ScopeRead))); status != 403 || text != "this request requires the scope publish" {
 		t.Errorf("a reader publishes: %d %s", status, text)
 	}
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/internal/ratelimit"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -77,7 +76,7 @@ func New(o Options) (*Handler, error) {
 		scans: scan.NewLimiter(o.Server), traffic: traffic.NewMonitor(o.Server), cancel: cancel,
 	}
 	h.recorder = recorder.New(recorder.Options{
-		Server: o.Server, Logger: o.Logger, AuditFile: o.AuditFile, DiskFree: o.DiskFree, OnSample: h.traffic.Tick, TenantOfUser: restext.Of(&o).TenantOfUser,
+		Server: o.Server, Logger: o.Logger, AuditFile: o.AuditFile, DiskFree: o.DiskFree, OnSample: h.traffic.Tick, TenantOfUser: o.TenantOfUser,
 	})
 	h.browser = browse.New(o.Server, h.traffic)
 	h.events = newClientEvents(h.recorder)
@@ -98,11 +97,11 @@ func New(o Options) (*Handler, error) {
 		return nil, fmt.Errorf("rest: %w", err)
 	}
 	h.registerTenantResources()
-	if observe := restext.Of(&o).OnFailedHandshake; observe != nil {
+	if observe := o.OnFailedHandshake; observe != nil {
 		observe(h.recorder.HandshakeFailed)
 	}
 	h.tasks.Go(func() {
-		if serving := restext.Of(&o).Serving; serving != nil {
+		if serving := o.Serving; serving != nil {
 			select {
 			case <-serving:
 			case <-ctx.Done(): // Run still loads what Close will save
@@ -129,17 +128,17 @@ func (h *Handler) routes() {
 	h.mux.HandleFunc("GET /healthz", h.node.healthz)
 	h.mux.HandleFunc("GET /readyz", h.node.readyz)
 	if h.options.Metrics != nil {
-		h.mux.Handle("GET /metrics", h.requireScope(ScopeMetrics, h.options.Metrics.ServeHTTP))
+		h.mux.Handle("GET /metrics", h.requireScope(apitypes.ScopeMetrics, h.options.Metrics.ServeHTTP))
 	}
 	if h.options.Profiles != nil {
-		h.mux.Handle(profilePath, h.requireScope(ScopeAdmin, h.options.Profiles.ServeHTTP))
+		h.mux.Handle(profilePath, h.requireScope(apitypes.ScopeAdmin, h.options.Profiles.ServeHTTP))
 	}
 	h.mux.HandleFunc("GET /api/v1/try", h.streams.serveTry)
 	compat.Register(compat.Options{
 		Server: h.server, Scans: h.scans, Blacklist: blacklist{h.options.Bans}, Config: h.options.Config, MaximumBody: maximumMessageBody,
 		Audit: addAudit, WriteText: writeText,
 		Handle: func(pattern, scope string, handler http.HandlerFunc) {
-			h.mux.HandleFunc(pattern, h.requireScope(Scope(scope), handler))
+			h.mux.HandleFunc(pattern, h.requireScope(apitypes.Scope(scope), handler))
 		},
 	})
 	h.registerV1()
@@ -321,7 +320,7 @@ func addrOf(text string) netip.Addr {
 }
 
 // requireScope wraps a handler so that it rejects callers without the given scope.
-func (h *Handler) requireScope(scope Scope, next http.HandlerFunc) http.HandlerFunc {
+func (h *Handler) requireScope(scope apitypes.Scope, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !identityOf(r.Context()).may(scope) {
 			writeError(w, r, &httpError{http.StatusForbidden, missingScope(scope)})
@@ -331,7 +330,9 @@ func (h *Handler) requireScope(scope Scope, next http.HandlerFunc) http.HandlerF
 	}
 }
 
-func missingScope(scope Scope) string { return "this request requires the scope " + string(scope) }
+func missingScope(scope apitypes.Scope) string {
+	return "this request requires the scope " + string(scope)
+}
 
 // noRoute asks the mux why no route matches, and returns the error for a problem document.
 func (h *Handler) noRoute(w http.ResponseWriter, r *http.Request) *httpError {
@@ -341,7 +342,7 @@ func (h *Handler) noRoute(w http.ResponseWriter, r *http.Request) *httpError {
 		w.Header().Set("Allow", allow)
 		return &httpError{http.StatusMethodNotAllowed, "method not allowed; this path supports " + allow}
 	}
-	w.Header().Set(restext.CodeHeader, restext.CodeUnknownPath)
+	w.Header().Set(apitypes.CodeHeader, apitypes.CodeUnknownPath)
 	return &httpError{http.StatusNotFound, "unknown path; see /api/v1/openapi.json for the available paths"}
 }
 

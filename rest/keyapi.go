@@ -10,25 +10,26 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // keyList lists all API keys.
 type keyList struct {
-	Keys []Key `json:"keys" nullable:"false"`
+	Keys []apitypes.Key `json:"keys" nullable:"false"`
 }
 
 // newKey is a newly created key with its token.
 type newKey struct {
-	Key
+	apitypes.Key
 	Token string `json:"token" doc:"The secret to authenticate with. It is returned only once and is not stored."`
 }
 
 type createKeyInput struct {
 	Body struct {
-		Name    string    `json:"name" minLength:"1" maxLength:"100"`
-		Scopes  []Scope   `json:"scopes" minItems:"1" maxItems:"6" enum:"metrics,inspect,read,publish,admin,certificates" nullable:"false"`
-		Tenant  *string   `json:"tenant,omitempty" minLength:"1" maxLength:"256" nullable:"false" doc:"Confines the API key to this tenant, which must exist."`
-		Expires time.Time `json:"expires,omitzero"`
+		Name    string           `json:"name" minLength:"1" maxLength:"100"`
+		Scopes  []apitypes.Scope `json:"scopes" minItems:"1" maxItems:"6" enum:"metrics,inspect,read,publish,admin,certificates" nullable:"false"`
+		Tenant  *string          `json:"tenant,omitempty" minLength:"1" maxLength:"256" nullable:"false" doc:"Confines the API key to this tenant, which must exist."`
+		Expires time.Time        `json:"expires,omitzero"`
 	}
 }
 
@@ -45,20 +46,20 @@ type keyAPI struct {
 
 func (api *keyAPI) register(a huma.API) {
 	register(a, operation{
-		id: "listKeys", method: http.MethodGet, path: "/keys", scope: ScopeAdmin, tag: "keys", summary: "List API keys",
+		id: "listKeys", method: http.MethodGet, path: "/keys", scope: apitypes.ScopeAdmin, tag: "keys", summary: "List API keys",
 	}, func(context.Context, *struct{}) (*body[keyList], error) {
-		list := keyList{Keys: []Key{}}
+		list := keyList{Keys: []apitypes.Key{}}
 		if api.keys != nil {
 			list.Keys = api.keys.List()
 		}
 		return respond(list), nil
 	})
 	register(a, operation{
-		id: "createKey", method: http.MethodPost, path: "/keys", scope: ScopeAdmin, tag: "keys", summary: "Create an API key",
+		id: "createKey", method: http.MethodPost, path: "/keys", scope: apitypes.ScopeAdmin, tag: "keys", summary: "Create an API key",
 		status: http.StatusCreated, errors: []int{http.StatusNotFound, http.StatusNotImplemented},
 	}, api.createKey)
 	register(a, operation{
-		id: "revokeKey", method: http.MethodDelete, path: "/keys/{id}", scope: ScopeAdmin, tag: "keys",
+		id: "revokeKey", method: http.MethodDelete, path: "/keys/{id}", scope: apitypes.ScopeAdmin, tag: "keys",
 		summary: "Revoke an API key immediately", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *keyInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("key", in.ID))

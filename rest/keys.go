@@ -20,57 +20,18 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/wholefile"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// Scope is a set of permissions of a login.
-type Scope string
-
-const (
-	// ScopeMetrics allows reading metrics and health.
-	ScopeMetrics Scope = "metrics"
-	// ScopeInspect allows reading everything except payloads and secrets.
-	ScopeInspect Scope = "inspect"
-	// ScopeRead allows reading everything except secrets.
-	ScopeRead Scope = "read"
-	// ScopePublish allows publishing messages.
-	ScopePublish Scope = "publish"
-	// ScopeAdmin allows everything.
-	ScopeAdmin Scope = "admin"
-	// ScopeCertificates allows issuing device certificates to existing users. Only an API key can have it.
-	ScopeCertificates Scope = "certificates"
-)
-
-// Scopes lists the scopes that any login can have, the narrowest first.
-func Scopes() []Scope {
-	return []Scope{ScopeMetrics, ScopeInspect, ScopeRead, ScopePublish, ScopeAdmin}
-}
-
-func keyScopes() []Scope { return append(Scopes(), ScopeCertificates) }
-
-// includes reports whether the scope grants everything that another does.
-func (s Scope) includes(other Scope) bool {
-	looks := []Scope{ScopeMetrics, ScopeInspect, ScopeRead} // each includes those before it
-	return s == ScopeAdmin || s == other || slices.Contains(looks, other) && slices.Index(looks, s) > slices.Index(looks, other)
-}
+func keyScopes() []apitypes.Scope { return append(apitypes.Scopes(), apitypes.ScopeCertificates) }
 
 // ErrNoSuchKey is returned for the ID of a key that does not exist.
 var ErrNoSuchKey = errors.New("no API key with this ID")
 
-// Key is an API key without its secret.
-type Key struct {
-	ID      string    `json:"id" doc:"The ID of the API key, which is also the public part of its token."`
-	Name    string    `json:"name" doc:"The purpose of the API key."`
-	Scopes  []Scope   `json:"scopes" enum:"metrics,inspect,read,publish,admin,certificates" doc:"The permissions of the API key. metrics: read metrics and health. inspect: read everything except payloads. read: read everything. publish: publish messages. admin: full access. certificates: issue device certificates."`
-	Tenant  string    `json:"tenant,omitzero" doc:"The tenant that the API key is confined to. Omitted for an operator's key."`
-	Created time.Time `json:"created"`
-	Expires time.Time `json:"expires,omitzero" doc:"When the API key expires. Omitted if it never expires."`
-	Used    time.Time `json:"used,omitzero" doc:"When the API key was last used since the broker started, to the minute."`
-}
-
 // storedKey is an entry of the key file. It holds the token's hash, never the token. Tokens are 256 random
 // bits, so an unsalted hash cannot be reversed by guessing.
 type storedKey struct {
-	Key
+	apitypes.Key
 	Hash string `json:"sha256"`
 	// TenantID is the mqtt.Tenant.ID that the entry is bound to, or notBound. Release 0.4.0 stored none.
 	TenantID string `json:"tenant_id,omitzero"`
@@ -126,41 +87,41 @@ func (k *Keys) Share(f func() error) { k.share = f }
 
 // Create generates a key and returns its token, which is not stored anywhere. If expires is zero, the key
 // never expires.
-func (k *Keys) Create(name string, scopes []Scope, expires time.Time) (Key, string, error) {
+func (k *Keys) Create(name string, scopes []apitypes.Scope, expires time.Time) (apitypes.Key, string, error) {
 	return k.CreateForTenant("", name, scopes, expires)
 }
 
 // CreateForTenant is like Create for a key that is confined to a tenant, unless that is empty. The key is bound to the
 // first tenant with that name that a Handler finds.
-func (k *Keys) CreateForTenant(tenant, name string, scopes []Scope, expires time.Time) (Key, string, error) {
+func (k *Keys) CreateForTenant(tenant, name string, scopes []apitypes.Scope, expires time.Time) (apitypes.Key, string, error) {
 	if tenant == "" {
 		return k.create("", "", name, scopes, expires)
 	}
 	return k.create(tenant, notBound, name, scopes, expires)
 }
 
-func (k *Keys) create(tenant, tenantID, name string, scopes []Scope, expires time.Time) (Key, string, error) {
+func (k *Keys) create(tenant, tenantID, name string, scopes []apitypes.Scope, expires time.Time) (apitypes.Key, string, error) {
 	if err := validKey(name, scopes, expires); err != nil {
-		return Key{}, "", err
+		return apitypes.Key{}, "", err
 	}
 	id, secret := randomText(keyIDBytes), randomText(keySecretSize)
-	key := &storedKey{Key: Key{
+	key := &storedKey{Key: apitypes.Key{
 		ID: id, Name: name, Tenant: tenant, Scopes: slices.Compact(slices.Sorted(slices.Values(scopes))),
 		Created: time.Now().UTC().Truncate(time.Second), Expires: expires,
 	}, Hash: hashToken(secret, tenant), TenantID: tenantID}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.countLocked(func(*storedKey) bool { return true }) >= maximumKeys {
-		return Key{}, "", fmt.Errorf("the limit of %d API keys has been reached; revoke unused keys", maximumKeys)
+		return apitypes.Key{}, "", fmt.Errorf("the limit of %d API keys has been reached; revoke unused keys", maximumKeys)
 	}
 	k.list[id] = key
 	if err := k.changeLocked(func() { delete(k.list, id) }); err != nil {
-		return Key{}, "", err
+		return apitypes.Key{}, "", err
 	}
 	return key.Key, tokenPrefix + id + "_" + secret, nil
 }
 
-func validKey(name string, scopes []Scope, expires time.Time) error {
+func validKey(name string, scopes []apitypes.Scope, expires time.Time) error {
 	if name == "" || len(name) > maximumName {
 		return fmt.Errorf("an API key name must be 1 to %d bytes long", maximumName)
 	}
@@ -200,10 +161,10 @@ func (k *Keys) Revoke(id string) error {
 }
 
 // List returns all keys, the oldest first.
-func (k *Keys) List() []Key {
+func (k *Keys) List() []apitypes.Key {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	list := make([]Key, 0, len(k.list))
+	list := make([]apitypes.Key, 0, len(k.list))
 	for _, stored := range k.list {
 		if stored.isAccount() {
 			continue
@@ -214,12 +175,12 @@ func (k *Keys) List() []Key {
 		}
 		list = append(list, key)
 	}
-	slices.SortFunc(list, func(a, b Key) int { return cmp.Or(a.Created.Compare(b.Created), strings.Compare(a.ID, b.ID)) })
+	slices.SortFunc(list, func(a, b apitypes.Key) int { return cmp.Or(a.Created.Compare(b.Created), strings.Compare(a.ID, b.ID)) })
 	return list
 }
 
 // check returns the key for a token; ok is false if the token is invalid or expired.
-func (k *Keys) check(token string) (key Key, ok bool) {
+func (k *Keys) check(token string) (key apitypes.Key, ok bool) {
 	id, secret, ok := strings.Cut(strings.TrimPrefix(token, tokenPrefix), "_")
 	if k == nil || !ok || !strings.HasPrefix(token, tokenPrefix) {
 		return key, false
@@ -308,3 +269,6 @@ func randomText(bytes int) string {
 	_, _ = rand.Read(b) // crypto/rand never fails
 	return keyText.EncodeToString(b)
 }
+
+// AccountEntryPrefix begins the ID of an entry in the key file that binds an account to its tenant. The ID of a key has no hyphen.
+const AccountEntryPrefix = "account-"

@@ -9,12 +9,14 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // identity is an authenticated caller.
 type identity struct {
 	name      string // for the audit log
-	scopes    []Scope
+	scopes    []apitypes.Scope
 	key       string      // ID of the API key; "" for a user
 	guessable bool        // authenticated by a human-chosen password
 	proof     string      // the hash of the password or key
@@ -27,8 +29,8 @@ type identity struct {
 }
 
 // may reports whether one of the identity's scopes includes this one.
-func (i *identity) may(scope Scope) bool {
-	return slices.ContainsFunc(i.scopes, func(has Scope) bool { return has.includes(scope) })
+func (i *identity) may(scope apitypes.Scope) bool {
+	return slices.ContainsFunc(i.scopes, func(has apitypes.Scope) bool { return has.Includes(scope) })
 }
 
 // credentials authenticates requests by password or by API key.
@@ -43,7 +45,7 @@ type password struct {
 	hash    [sha256.Size]byte
 	random  bool
 	local   bool // valid only for requests from localhost
-	scopes  []Scope
+	scopes  []apitypes.Scope
 	tenant  string
 	slow    *slowHash // nil unless the password is configured as a hash
 	revoked atomic.Bool
@@ -53,7 +55,7 @@ func newCredentials(o *Options) *credentials {
 	l := &credentials{users: make(map[string][]*password), keys: o.Keys, local: o.Local}
 	add := func(name, text string, local bool) {
 		p := newPassword(text)
-		p.local, p.scopes = local, []Scope{ScopeAdmin}
+		p.local, p.scopes = local, []apitypes.Scope{apitypes.ScopeAdmin}
 		l.users[name] = append(l.users[name], p)
 	}
 	if o.Secret != "" {

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Account is a user of the API who has specific scopes or a hashed password.
@@ -19,7 +21,7 @@ type Account struct {
 	// call at a time for each account, until a password matches.
 	Verify func(password []byte) bool
 	// Scopes are the user's permissions. At least one is required.
-	Scopes []Scope
+	Scopes []apitypes.Scope
 	// Local restricts the user to localhost, like Options.LocalUsers.
 	Local bool
 	// Tenant, if set, confines the user to that tenant.
@@ -34,8 +36,8 @@ func (a *Account) validate(o *Options) error {
 		return errors.New("a local account requires Options.Local")
 	}
 	for _, scope := range a.Scopes {
-		if !slices.Contains(Scopes(), scope) {
-			return fmt.Errorf("unknown scope %q; use one of %v", scope, Scopes())
+		if !slices.Contains(apitypes.Scopes(), scope) {
+			return fmt.Errorf("unknown scope %q; use one of %v", scope, apitypes.Scopes())
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Neither wrong passwords nor repeated requests cause an unlimited number of hash computations.
@@ -16,7 +17,7 @@ func TestAccountHashesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hashes := 0
 		h, err := rest.New(rest.Options{Server: mqtt.New(nil), Logger: slog.New(slog.DiscardHandler), Accounts: []rest.Account{{
-			Name: "ann", Password: "a hash", Scopes: []rest.Scope{rest.ScopeRead},
+			Name: "ann", Password: "a hash", Scopes: []apitypes.Scope{apitypes.ScopeRead},
 			Verify: func(password []byte) bool { hashes++; return string(password) == "right" },
 		}}})
 		if err != nil {

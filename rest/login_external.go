@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // SingleSignOn identifies users whom another system has authenticated, such as an identity provider or a
@@ -22,10 +24,10 @@ type SingleSignOn interface {
 
 // ExternalUser is a user whom another system has authenticated.
 type ExternalUser struct {
-	Name    string    `json:"name"`             // for the audit log; required
-	Subject string    `json:"subject,omitzero"` // a permanent ID for the audit log, if names can change
-	Scopes  []Scope   `json:"scopes"`           // a user without scopes is refused
-	Expires time.Time `json:"expires,omitzero"` // when the login expires; zero for never
+	Name    string           `json:"name"`             // for the audit log; required
+	Subject string           `json:"subject,omitzero"` // a permanent ID for the audit log, if names can change
+	Scopes  []apitypes.Scope `json:"scopes"`           // a user without scopes is refused
+	Expires time.Time        `json:"expires,omitzero"` // when the login expires; zero for never
 }
 
 var errNoScopes = errors.New("your account is not in any group that has access to this broker; ask its administrator")

@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"net/http"
 	"time"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Login is an authenticated user or API key. An application can keep it instead of the password, as the
@@ -26,7 +28,7 @@ func (l *Login) Name() string { return l.who.name }
 func (l *Login) Tenant() string { return l.who.tenant }
 
 // May reports whether the login has a scope. If it has a tenant, the scope applies only to that tenant.
-func (l *Login) May(scope Scope) bool { return l.who.may(scope) }
+func (l *Login) May(scope apitypes.Scope) bool { return l.who.may(scope) }
 
 // Valid reports whether the login is still valid. The login of an API key becomes invalid when the key is
 // revoked or expires, and that of an ExternalUser when it expires. A login with a tenant is invalid while that

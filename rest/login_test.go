@@ -74,10 +74,10 @@ func TestKeysRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, f := range map[string]func() error{
-		"no name":    func() error { _, _, err := k.Create("", []Scope{ScopeRead}, time.Time{}); return err },
+		"no name":    func() error { _, _, err := k.Create("", []apitypes.Scope{apitypes.ScopeRead}, time.Time{}); return err },
 		"no scope":   func() error { _, _, err := k.Create("n", nil, time.Time{}); return err },
-		"odd scope":  func() error { _, _, err := k.Create("n", []Scope{"root"}, time.Time{}); return err },
-		"expired":    func() error { _, _, err := k.Create("n", []Scope{ScopeRead}, time.Now()); return err },
+		"odd scope":  func() error { _, _, err := k.Create("n", []apitypes.Scope{"root"}, time.Time{}); return err },
+		"expired":    func() error { _, _, err := k.Create("n", []apitypes.Scope{apitypes.ScopeRead}, time.Now()); return err },
 		"no such id": func() error { return k.Revoke("x") },
 	} {
 		if f() == nil {
@@ -85,7 +85,7 @@ func TestKeysRefused(t *testing.T) {
 		}
 	}
 	gone := &Keys{path: filepath.Join(t.TempDir(), "no", "such", "folder"), list: map[string]*storedKey{}}
-	if _, _, err := gone.Create("n", []Scope{ScopeRead}, time.Time{}); err == nil || len(gone.List()) != 0 {
+	if _, _, err := gone.Create("n", []apitypes.Scope{apitypes.ScopeRead}, time.Time{}); err == nil || len(gone.List()) != 0 {
 		t.Errorf("a key that could not be stored: %v", err)
 	}
 	for name, text := range map[string]string{"no JSON": "{", "null": "[null]", "no hash": `[{"id":"x"}]`} {
@@ -106,8 +106,8 @@ func TestKeysSurviveAPowerCut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var made Key
-	dirsync.Expect(t, dir, "keys", func() { made, _, err = k.Create("n", []Scope{ScopeRead}, time.Time{}) })
+	var made apitypes.Key
+	dirsync.Expect(t, dir, "keys", func() { made, _, err = k.Create("n", []apitypes.Scope{apitypes.ScopeRead}, time.Time{}) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestKeysExpire(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, token, err := k.Create("n", []Scope{ScopeRead}, time.Now().Add(time.Hour))
+		_, token, err := k.Create("n", []apitypes.Scope{apitypes.ScopeRead}, time.Now().Add(time.Hour))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -192,7 +192,7 @@ func TestGuessingLocksOutNobodyElse(t *testing.T) {
 	t.Parallel()
 	secret := rand.Text()
 	whileTimeStands(t, secret, func(t *testing.T, keys *Keys, get getter) {
-		_, token, err := keys.Create("test", []Scope{ScopeRead}, time.Time{})
+		_, token, err := keys.Create("test", []apitypes.Scope{apitypes.ScopeRead}, time.Time{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -281,7 +281,7 @@ func TestEveryChangeIsAudited(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t)
 	a.lasting("c")
-	token := a.token(ScopePublish)
+	token := a.token(apitypes.ScopePublish)
 	a.text("POST", "/api/v1/publish", `{"topic":"t","payload":"hush"}`, as(token))
 	a.text("POST", "/api/v1/clients/c/disconnect", `{}`)
 	a.text("POST", "/unsubscribe", "topic=a&clientId=c", header("Content-Type", "application/x-www-form-urlencoded"))

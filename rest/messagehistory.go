@@ -60,11 +60,11 @@ type historyAPI struct {
 
 func (api *historyAPI) register(a huma.API) {
 	register(a, operation{
-		id: "listHistories", method: http.MethodGet, path: "/histories", scope: ScopeInspect, tag: "history",
+		id: "listHistories", method: http.MethodGet, path: "/histories", scope: apitypes.ScopeInspect, tag: "history",
 		summary: "List message histories",
 	}, api.listHistories)
 	read := operation{
-		id: "readHistory", method: http.MethodGet, path: "/history", scope: ScopeRead, tag: "history",
+		id: "readHistory", method: http.MethodGet, path: "/history", scope: apitypes.ScopeRead, tag: "history",
 		summary: "Read message history",
 		description: `Streams messages, oldest first, as CSV or as one JSON document per line with the timestamp in "at". Timestamps are in UTC and sort ` +
 			"correctly as strings, so responses from several brokers can be merged.",
@@ -73,7 +73,7 @@ func (api *historyAPI) register(a huma.API) {
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{ndjson: {Schema: lines}, "text/csv": {Schema: lines}}}}
 	huma.Register(a, op, api.readHistory)
 	register(a, operation{
-		id: "deleteHistory", method: http.MethodDelete, path: "/history", scope: ScopeAdmin, tag: "history",
+		id: "deleteHistory", method: http.MethodDelete, path: "/history", scope: apitypes.ScopeAdmin, tag: "history",
 		summary:     "Delete the message history of topics that match a filter",
 		description: "Retained messages and messages queued for sessions are not affected.", errors: []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *deleteHistoryInput) (*body[apitypes.DeletedHistory], error) {
@@ -87,7 +87,7 @@ func (api *historyAPI) register(a huma.API) {
 		return respond(apitypes.DeletedHistory{Deleted: deleted}), problemOf(err)
 	})
 	register(a, operation{
-		id: "getHistoryCurve", method: http.MethodGet, path: "/history/curve", scope: ScopeRead, tag: "history",
+		id: "getHistoryCurve", method: http.MethodGet, path: "/history/curve", scope: apitypes.ScopeRead, tag: "history",
 		summary: "Get a time series of a numeric field from a topic's message history",
 	}, api.getHistoryCurve)
 }

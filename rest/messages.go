@@ -6,35 +6,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
-
-// userProperty is an MQTT 5.0 User Property.
-type userProperty struct {
-	Key   string `json:"key" maxLength:"65535"`
-	Value string `json:"value" maxLength:"65535"`
-}
-
-// MessageView is a message: to publish, retained, or seen by a stream. It has
-// either payload or payload_base64. It is exported for the same reason as
-// PageInput.
-type MessageView struct {
-	Topic         string  `json:"topic" minLength:"1" maxLength:"65535"`
-	Payload       *string `json:"payload,omitempty" nullable:"false" doc:"The payload, if it is text (UTF-8)."`
-	PayloadBase64 []byte  `json:"payload_base64,omitempty" nullable:"false" doc:"The payload, if it is not text."`
-	QoS           byte    `json:"qos,omitempty" minimum:"0" maximum:"2"`
-	Retain        bool    `json:"retain,omitempty"`
-
-	ContentType            string         `json:"content_type,omitempty" maxLength:"65535"`
-	ResponseTopic          string         `json:"response_topic,omitempty" maxLength:"65535"`
-	CorrelationData        []byte         `json:"correlation_data,omitempty" nullable:"false" doc:"Base64-encoded."`
-	PayloadFormatIndicator byte           `json:"payload_format_indicator,omitempty" maximum:"1"`
-	MessageExpiryInterval  *uint32        `json:"message_expiry_interval,omitempty" nullable:"false" doc:"In seconds. Omitted if the message does not expire."`
-	UserProperties         []userProperty `json:"user_properties,omitempty" nullable:"false" maxItems:"100"`
-}
 
 // receivedView is a message with information about its origin.
 type receivedView struct {
-	MessageView
+	apitypes.MessageView
 	Publisher   string     `json:"publisher,omitempty" doc:"The publisher's client ID."`
 	PublishedAt time.Time  `json:"published_at,omitzero" doc:"When the message was published. Omitted if that is unknown."`
 	ExpiresAt   *time.Time `json:"expires_at,omitempty"`
@@ -42,8 +19,8 @@ type receivedView struct {
 	DecodeAt    time.Time  `json:"decode_at,omitzero" doc:"For Sparkplug messages in a stream. Pass this value as at to /payloads/decode to use the birth certificate that preceded the message."`
 }
 
-// packet converts the message to a PUBLISH.
-func (m *MessageView) packet() (*packets.Publish, error) {
+// packetOf converts a message to a PUBLISH.
+func packetOf(m *apitypes.MessageView) (*packets.Publish, error) {
 	if m.Payload != nil && m.PayloadBase64 != nil {
 		return nil, fmt.Errorf("message on %q: set either payload or payload_base64, not both", m.Topic)
 	}
@@ -66,25 +43,25 @@ func (m *MessageView) packet() (*packets.Publish, error) {
 
 // viewMessage converts a PUBLISH to its JSON form. The result shares the packet's slices, so the caller must
 // clone a packet that will be reused.
-func viewMessage(pk *packets.Publish) MessageView {
+func viewMessage(pk *packets.Publish) apitypes.MessageView {
 	p := &pk.Properties
-	m := MessageView{
+	m := apitypes.MessageView{
 		Topic: pk.Topic, QoS: pk.QoS, Retain: pk.Retain,
 		ContentType: p.ContentType, ResponseTopic: p.ResponseTopic, CorrelationData: p.CorrelationData,
 		PayloadFormatIndicator: p.PayloadFormatIndicator,
 	}
-	m.setPayload(pk.Payload)
+	setPayload(&m, pk.Payload)
 	if p.Has(packets.PropMessageExpiryInterval) {
 		seconds := p.MessageExpiryInterval
 		m.MessageExpiryInterval = &seconds
 	}
 	for _, u := range p.User {
-		m.UserProperties = append(m.UserProperties, userProperty(u))
+		m.UserProperties = append(m.UserProperties, apitypes.UserProperty(u))
 	}
 	return m
 }
 
-func (m *MessageView) setPayload(payload []byte) {
+func setPayload(m *apitypes.MessageView, payload []byte) {
 	if utf8.Valid(payload) {
 		text := string(payload)
 		m.Payload = &text

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"os"
+	"runtime"
+	"runtime/debug"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -30,15 +33,6 @@ type levelSetting struct {
 
 type levelInput struct{ Body levelSetting }
 
-// Reloaded is the result of reloading the configuration.
-type Reloaded struct {
-	Changed           []string `json:"changed" nullable:"false" doc:"Settings whose new values have been applied."`
-	WaitingForRestart []string `json:"waiting_for_restart" nullable:"false" doc:"Settings whose new values take effect after a restart."`
-	Outdated          []string `json:"outdated,omitempty" nullable:"false" doc:"Files of a cluster node that were not committed, because the cluster has a later version."`
-	Kept              []string `json:"kept,omitempty" nullable:"false" doc:"Run-time changes that a new configuration file lacks, and that stay in effect as stored changes."`
-	Warnings          []string `json:"warnings,omitempty" nullable:"false" doc:"Why the change may not have the intended effect, or may lock clients out."`
-}
-
 // configView is the active configuration, without secrets.
 type configView struct {
 	Config any `json:"config"`
@@ -53,16 +47,16 @@ type nodeAPI struct {
 
 func (api *nodeAPI) register(a huma.API) {
 	register(a, operation{
-		id: "getNode", method: http.MethodGet, path: "/node", scope: ScopeInspect, tag: "node", summary: "Get information about this node",
+		id: "getNode", method: http.MethodGet, path: "/node", scope: apitypes.ScopeInspect, tag: "node", summary: "Get information about this node",
 	}, api.getNode)
 	register(a, operation{
-		id: "getHealth", method: http.MethodGet, path: "/health", scope: ScopeMetrics, tag: "node",
+		id: "getHealth", method: http.MethodGet, path: "/health", scope: apitypes.ScopeMetrics, tag: "node",
 		summary: "Check whether the node is ready, and if not, why",
 	}, func(ctx context.Context, _ *struct{}) (*body[healthView], error) {
 		return respond(api.health(ctx)), nil
 	})
 	register(a, operation{
-		id: "getConfig", method: http.MethodGet, path: "/config", scope: ScopeAdmin, tag: "node",
+		id: "getConfig", method: http.MethodGet, path: "/config", scope: apitypes.ScopeAdmin, tag: "node",
 		summary: "Get the active configuration", description: "Secrets are omitted.",
 	}, func(context.Context, *struct{}) (*body[configView], error) {
 		if api.options.Config != nil {
@@ -71,7 +65,7 @@ func (api *nodeAPI) register(a huma.API) {
 		return respond(configView{api.server.Options()}), nil
 	})
 	register(a, operation{
-		id: "reload", method: http.MethodPost, path: "/reload", scope: ScopeAdmin, tag: "node",
+		id: "reload", method: http.MethodPost, path: "/reload", scope: apitypes.ScopeAdmin, tag: "node",
 		summary: "Reload the configuration", description: "If the reload fails, the active configuration is unchanged.", errors: []int{http.StatusConflict, http.StatusNotImplemented},
 	}, api.reload)
 	api.alarmOperations(a)
@@ -90,7 +84,7 @@ func (api *nodeAPI) levelOperations(a huma.API) {
 		return api.options.LogLevel.Level().String(), nil
 	}}
 	register(a, operation{
-		id: "getLogLevel", method: http.MethodGet, path: "/log-level", scope: ScopeInspect, tag: "node",
+		id: "getLogLevel", method: http.MethodGet, path: "/log-level", scope: apitypes.ScopeInspect, tag: "node",
 		summary: "Get the log level", errors: []int{http.StatusNotImplemented}, edits: setting,
 	}, func(context.Context, *struct{}) (*body[levelSetting], error) {
 		if api.options.LogLevel == nil {
@@ -99,7 +93,7 @@ func (api *nodeAPI) levelOperations(a huma.API) {
 		return respond(levelSetting{strings.ToLower(api.options.LogLevel.Level().String())}), nil
 	})
 	register(a, operation{
-		id: "setLogLevel", method: http.MethodPut, path: "/log-level", scope: ScopeAdmin, tag: "node",
+		id: "setLogLevel", method: http.MethodPut, path: "/log-level", scope: apitypes.ScopeAdmin, tag: "node",
 		summary: "Set the log level until the next reload or restart", errors: []int{http.StatusNotImplemented}, edits: setting,
 	}, func(ctx context.Context, in *levelInput) (*body[levelSetting], error) {
 		if api.options.LogLevel == nil {
@@ -119,11 +113,11 @@ type reloadInput struct {
 	Override bool `query:"override" doc:"Use the files that a reload refuses as they are, or else those that it reports as outdated. This reverts the changes that they have missed."`
 }
 
-func (api *nodeAPI) reload(ctx context.Context, in *reloadInput) (*body[Reloaded], error) {
+func (api *nodeAPI) reload(ctx context.Context, in *reloadInput) (*body[apitypes.Reloaded], error) {
 	if api.options.Reload == nil {
 		return nil, huma.Error501NotImplemented("this server cannot reload its configuration; restart it instead")
 	}
-	done, err := api.options.Reload(restext.WithOverride(ctx, in.Override))
+	done, err := api.options.Reload(WithOverride(ctx, in.Override))
 	if err != nil {
 		return nil, reloadProblem(err)
 	}
@@ -135,7 +129,7 @@ type nodeInput struct {
 }
 
 func (api *nodeAPI) getNode(ctx context.Context, in *nodeInput) (*body[apitypes.Node], error) {
-	if gateway := restext.Of(api.options).GatewayNode; gateway != nil && in.Scope == "node" {
+	if gateway := api.options.GatewayNode; gateway != nil && in.Scope == "node" {
 		switch node, err := gateway(ctx); {
 		case err != nil:
 			return nil, huma.Error503ServiceUnavailable(err.Error())
@@ -147,8 +141,8 @@ func (api *nodeAPI) getNode(ctx context.Context, in *nodeInput) (*body[apitypes.
 }
 
 func (api *nodeAPI) node() apitypes.Node {
-	v := restext.DescribeProcess(api.options.Version, api.server.Stats().Started)
-	v.Store = restext.Of(api.options).Store
+	v := DescribeProcess(api.options.Version, api.server.Stats().Started)
+	v.Store = api.options.StoreOrigin
 	for _, l := range api.server.Listeners() {
 		view := apitypes.Listener{ID: l.ID(), Protocol: l.Protocol(), Address: l.Address()}
 		if api.options.Expires != nil {
@@ -195,8 +189,35 @@ func (api *nodeAPI) readyz(w http.ResponseWriter, r *http.Request) {
 
 // reloadProblem is the response if the configuration on disk cannot be applied. The request itself is valid.
 func reloadProblem(err error) error {
-	if errors.Is(err, restext.ErrNotReplicated) {
+	if errors.Is(err, ErrNotReplicated) {
 		return problemOf(err)
 	}
 	return huma.Error409Conflict(err.Error())
 }
+
+// DescribeProcess returns the information about this process, without its listeners.
+func DescribeProcess(version string, started time.Time) apitypes.Node {
+	v := apitypes.Node{
+		Version: version, GoVersion: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
+		PID: os.Getpid(), CPUs: runtime.GOMAXPROCS(0), Started: started, Listeners: []apitypes.Listener{},
+	}
+	v.Hostname, _ = os.Hostname() // "" on error
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, s := range info.Settings {
+			if s.Key == "vcs.revision" {
+				v.Revision = s.Value
+			}
+		}
+	}
+	return v
+}
+
+type overrideKey struct{}
+
+// WithOverride returns the context for a reload. With override, a cluster node commits its whole files, and not only their edits.
+func WithOverride(ctx context.Context, override bool) context.Context {
+	return context.WithValue(ctx, overrideKey{}, override)
+}
+
+// Overrides returns the argument of WithOverride, or false.
+func Overrides(ctx context.Context) bool { return ctx.Value(overrideKey{}) == true }

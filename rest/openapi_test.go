@@ -17,7 +17,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/internal/payload"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -188,26 +187,28 @@ func populated(t *testing.T) *testAPI {
 	a := newTestAPIWith(t, server, func(o *Options) {
 		o.Restart = func(context.Context) error { return nil }
 		o.Upgrade = func(context.Context) (string, error) { return "0.3.0", nil }
-		o.Reload = func(context.Context) (Reloaded, error) {
-			return Reloaded{Changed: []string{"log.level"}, WaitingForRestart: []string{}}, nil
+		o.Reload = func(context.Context) (apitypes.Reloaded, error) {
+			return apitypes.Reloaded{Changed: []string{"log.level"}, WaitingForRestart: []string{}}, nil
 		}
 		o.Backups = oneBackup{}
-		restext.AddRoutes(o, "clients", func(h restext.Host) { h.SetDeviceUsers(oneCertificate{}) })
-		o.Backup = func(_ context.Context, name string) (Backup, error) {
-			return Backup{Directory: "/data/backups/" + name, Records: 7}, nil
+		o.AddRoutes("clients", func(h Host) { h.SetDeviceUsers(oneCertificate{}) })
+		o.Backup = func(_ context.Context, name string) (apitypes.Backup, error) {
+			return apitypes.Backup{Directory: "/data/backups/" + name, Records: 7}, nil
 		}
-		o.Explain = func(context.Context, AccessQuestion) (AccessAnswer, error) {
-			return AccessAnswer{Decision: "allow", Rule: "acl:1", Steps: []AccessStep{{Rule: "acl:1", Decision: "allow"}}}, nil
+		o.Explain = func(context.Context, AccessQuestion) (apitypes.AccessAnswer, error) {
+			return apitypes.AccessAnswer{Decision: "allow", Rule: "acl:1", Steps: []apitypes.AccessStep{{Rule: "acl:1", Decision: "allow"}}}, nil
 		}
-		o.Store = func() StoreState { return StoreState{Engine: "pebble", Up: true, Synced: true, Commits: 7} }
+		o.Store = func() apitypes.StoreState {
+			return apitypes.StoreState{Engine: "pebble", Up: true, Synced: true, Commits: 7}
+		}
 		o.Payloads = new(payload.Decoder)
 		file := &hotFile{text: "name: hot"}
-		o.RuleFile, restext.Of(o).Lists = file, file
+		o.RuleFile, o.Lists = file, file
 		o.UserFile = &memoryUsers{names: []string{"joe"}}
-		o.Bridges = &memoryBridges{list: []Bridge{{Name: "factory", Target: "mqtt", Dropped: map[string]int64{}}}}
+		o.Bridges = &memoryBridges{list: []apitypes.Bridge{{Name: "factory", Target: "mqtt", Dropped: map[string]int64{}}}}
 		o.Refused = newMemoryRefused("x")
 		o.Cluster = newMemoryCluster("a:7401", "b:7401")
-		o.Bans = &memoryBans{list: []Ban{{Username: "banned"}}}
+		o.Bans = &memoryBans{list: []apitypes.Ban{{Username: "banned"}}}
 	})
 	gone := a.lasting("gone")
 	gone.Subscribe("t/1", 1)
@@ -261,7 +262,7 @@ func succeeds(t *testing.T, a *testAPI, op *huma.Operation, c call) {
 	if c.status == 0 {
 		c.status = 200
 	}
-	key, _, err := a.keys.Create("k", []Scope{ScopeRead}, time.Time{})
+	key, _, err := a.keys.Create("k", []apitypes.Scope{apitypes.ScopeRead}, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -323,9 +324,9 @@ func refuses(t *testing.T, a *testAPI, op *huma.Operation, c call) {
 	if strings.Contains(path, "?") {
 		sep = "&"
 	}
-	weak := a.token(ScopeRead)
-	if ScopeRead.includes(scopeOf(op)) {
-		weak = a.token(ScopePublish)
+	weak := a.token(apitypes.ScopeRead)
+	if apitypes.ScopeRead.Includes(scopeOf(op)) {
+		weak = a.token(apitypes.ScopePublish)
 	}
 	kind := header("Content-Type", "application/json")
 	tests := []struct {
@@ -377,7 +378,7 @@ func refuses(t *testing.T, a *testAPI, op *huma.Operation, c call) {
 	}
 }
 
-func scopeOf(op *huma.Operation) Scope { return Scope(op.Security[1]["key"][0]) }
+func scopeOf(op *huma.Operation) apitypes.Scope { return apitypes.Scope(op.Security[1]["key"][0]) }
 
 // What a key may look at grows with its scope: one for Prometheus sees no client, and one for a
 // dashboard on the wall no payload.
@@ -392,27 +393,27 @@ func TestReadScopes(t *testing.T) {
 	if err := a.server.Publish("t/1", []byte(payload), true, 1); err != nil {
 		t.Fatal(err)
 	}
-	with := map[Scope][]string{}
-	key := a.token(ScopeInspect)
+	with := map[apitypes.Scope][]string{}
+	key := a.token(apitypes.ScopeInspect)
 	for id, op := range operations(a.handler) {
 		with[scopeOf(op)] = append(with[scopeOf(op)], id)
-		if c := validCalls[id]; scopeOf(op) == ScopeInspect && !c.stream {
+		if c := validCalls[id]; scopeOf(op) == apitypes.ScopeInspect && !c.stream {
 			status, text := a.text(op.Method, "/api/v1"+c.path, c.body, as(key))
 			if status != 200 || strings.Contains(text, payload) || strings.Contains(text, base64.StdEncoding.EncodeToString([]byte(payload))) {
 				t.Errorf("%s with the scope inspect: %d %s", id, status, text)
 			}
 		}
 	}
-	for scope, want := range map[Scope]string{
-		ScopeMetrics: "getHealth",
-		ScopeRead:    "browseTopics decodePayloads exportRetained getHistoryCurve getRefused getRetained listDelayed listRefused listRetained listTopicValues readHistory searchTopics streamMessages",
+	for scope, want := range map[apitypes.Scope]string{
+		apitypes.ScopeMetrics: "getHealth",
+		apitypes.ScopeRead:    "browseTopics decodePayloads exportRetained getHistoryCurve getRefused getRetained listDelayed listRefused listRetained listTopicValues readHistory searchTopics streamMessages",
 	} {
 		if have := strings.Join(slices.Sorted(slices.Values(with[scope])), " "); have != want {
 			t.Errorf("%s is needed for %s, want %s", scope, have, want)
 		}
 	}
 	for path, want := range map[string]int{"/api/v1/health": 200, "/api/v1/clients": 403, "/clients": 403, "/api/v1/mqtt/retained": 403} {
-		if status, text := a.text("GET", path, "", as(a.token(ScopeMetrics))); status != want {
+		if status, text := a.text("GET", path, "", as(a.token(apitypes.ScopeMetrics))); status != want {
 			t.Errorf("%s with the scope metrics: %d %s", path, status, text)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // AdminUser is the username that belongs to Options.Secret.
@@ -41,7 +42,7 @@ type Options struct {
 
 	// Explain returns the ACL's decision about a client, and the reason. An error means that the question is
 	// invalid. If it is nil, decisions cannot be explained.
-	Explain func(ctx context.Context, q AccessQuestion) (AccessAnswer, error)
+	Explain func(ctx context.Context, q AccessQuestion) (apitypes.AccessAnswer, error)
 	// UserFile is the password file for MQTT clients, or nil if there is none.
 	UserFile UserFile
 	// Bans is the ban list, or nil if there is none.
@@ -80,7 +81,7 @@ type Options struct {
 	// Config returns the active configuration, without secrets. If it is nil, the server's options are shown.
 	Config func() any
 	// Reload reloads the configuration. It is nil if that is not supported.
-	Reload func(ctx context.Context) (Reloaded, error)
+	Reload func(ctx context.Context) (apitypes.Reloaded, error)
 	// Restart restarts the server in the same process with the current configuration, and returns before the
 	// server shuts down. It is nil if that is not supported.
 	Restart func(ctx context.Context) error
@@ -91,7 +92,7 @@ type Options struct {
 	LogLevel *slog.LevelVar
 	// Backup copies the store under a name that is not in use yet. ctx is canceled when the Handler is
 	// closed. It is nil if there is no store.
-	Backup func(ctx context.Context, name string) (Backup, error)
+	Backup func(ctx context.Context, name string) (apitypes.Backup, error)
 	// Backups lists, opens and deletes backups. If it is nil, there are none.
 	Backups Backups
 
@@ -99,7 +100,7 @@ type Options struct {
 	// It is nil if that is not supported.
 	Connect func(ctx context.Context) (net.Conn, error)
 	// Store returns the state of the store. It is nil if there is no store.
-	Store func() StoreState
+	Store func() apitypes.StoreState
 	// DiskFree returns the free space for the store in bytes, for the statistics over time. It is called every
 	// second, and may be nil.
 	DiskFree func() int64
@@ -115,7 +116,32 @@ type Options struct {
 	// Alarms reports current and imminent problems. It is nil if nothing is monitored.
 	Alarms Alarms
 
-	extensionHolder //nolint:unused // package restext calls its method
+	// Archives is nil if only the store can be backed up.
+	Archives Archives
+	// Routes are registered in order, after the built-in operations.
+	Routes []Routes
+	// Lists is nil if bridges and histories cannot be edited.
+	Lists ListFile
+	// Principal, if set, returns who a client has logged in as, or nil if it is not connected.
+	Principal func(clientID string) *apitypes.Principal
+	// GatewayNode, if set, describes the follower or edge node that has received a request. It returns nil for the leader.
+	GatewayNode func(context.Context) (*apitypes.Node, error)
+	// OnFailedHandshake, if set, adds an observer to the listeners.
+	OnFailedHandshake func(HandshakeObserver)
+	// RestoredAt, if set, returns the time of a restore during the first run after it, and otherwise nil. It is called
+	// once the tenants are loaded.
+	RestoredAt func() *time.Time
+	// Reserved, if set, reports whether a local topic or filter matches a topic that tenants may not read, or with write
+	// may not publish to or erase. It must not block.
+	Reserved func(filter string, write bool) bool
+	// StoreOrigin is zero if there is no store.
+	StoreOrigin apitypes.StoreOrigin
+	// TenantOfUser, if set, returns the tenant of the user whom a refused client has named, or "".
+	TenantOfUser func(username string) string
+	// Serving, if set, is closed when the server serves. The recorded data is loaded only then, so that clients do not wait for it.
+	Serving <-chan struct{}
+	// Webhooks, if set, returns the status of the webhooks, which are listed along with the bridges.
+	Webhooks func() []apitypes.Bridge
 }
 
 func (o *Options) validate() error {
@@ -144,3 +170,6 @@ func (o *Options) validate() error {
 	}
 	return nil
 }
+
+// HandshakeObserver is called for a connection that has failed before its CONNECT.
+type HandshakeObserver func(listener string, remote net.Addr, err error)

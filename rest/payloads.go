@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
@@ -68,7 +69,7 @@ type payloadAPI struct {
 func (api *payloadAPI) register(a huma.API) {
 	slot := make(chan struct{}, 1) // decoding uses a lot of memory, so only one request decodes at a time
 	register(a, operation{
-		id: "decodePayloads", method: http.MethodPost, path: "/payloads/decode", scope: ScopeRead, tag: "topics", readOnly: true,
+		id: "decodePayloads", method: http.MethodPost, path: "/payloads/decode", scope: apitypes.ScopeRead, tag: "topics", readOnly: true,
 		summary: "Decode CBOR, MessagePack, Protobuf or Sparkplug B to JSON", maxBody: 2 << 20, errors: []int{http.StatusNotImplemented},
 	}, func(ctx context.Context, in *decodeInput) (*body[decodedPayloads], error) {
 		if api.payloads == nil {

@@ -17,7 +17,7 @@ func describePrincipal(p *apitypes.Principal) string {
 	return text
 }
 
-// principals is the type of restext.Extensions.Principal.
+// principals is the type of Options.Principal.
 type principals func(clientID string) *apitypes.Principal
 
 // of returns the principal of a connected client, or nil.

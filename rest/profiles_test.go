@@ -4,6 +4,8 @@ import (
 	"io"
 	"net/http"
 	"testing"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Profiles of the process are for whoever may do everything.
@@ -18,9 +20,9 @@ func TestProfilesNeedAdmin(t *testing.T) {
 		want int
 	}{
 		{"nobody", nobody, 401},
-		{"a reader", as(a.token(ScopeRead)), 403},
-		{"a publisher", as(a.token(ScopePublish, ScopeRead)), 403},
-		{"an administrator by key", as(a.token(ScopeAdmin)), 200},
+		{"a reader", as(a.token(apitypes.ScopeRead)), 403},
+		{"a publisher", as(a.token(apitypes.ScopePublish, apitypes.ScopeRead)), 403},
+		{"an administrator by key", as(a.token(apitypes.ScopeAdmin)), 200},
 		{"the user admin", func(*http.Request) {}, 200},
 	} {
 		for _, path := range []string{"/debug/pprof/", "/debug/pprof/heap"} {

@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // publishResult is the outcome of publishing one message.
@@ -31,11 +32,11 @@ type bulkResult struct {
 	Results []publishResult `json:"results" nullable:"false"`
 }
 
-type publishInput struct{ Body MessageView }
+type publishInput struct{ Body apitypes.MessageView }
 
 type bulkInput struct {
 	Body struct {
-		Messages []MessageView `json:"messages" minItems:"1" maxItems:"1000" nullable:"false"`
+		Messages []apitypes.MessageView `json:"messages" minItems:"1" maxItems:"1000" nullable:"false"`
 	}
 }
 
@@ -55,7 +56,7 @@ type publishAPI struct {
 
 func (api *publishAPI) register(a huma.API) {
 	register(a, operation{
-		id: "publish", method: http.MethodPost, path: "/publish", scope: ScopePublish, tag: "publish",
+		id: "publish", method: http.MethodPost, path: "/publish", scope: apitypes.ScopePublish, tag: "publish",
 		summary: "Publish a message", description: publishRules,
 		errors: []int{http.StatusRequestEntityTooLarge}, maxBody: maximumMessageBody,
 	}, func(ctx context.Context, in *publishInput) (*body[publishResult], error) {
@@ -67,7 +68,7 @@ func (api *publishAPI) register(a huma.API) {
 		return respond(p), nil
 	})
 	register(a, operation{
-		id: "publishBulk", method: http.MethodPost, path: "/publish/bulk", scope: ScopePublish, tag: "publish",
+		id: "publishBulk", method: http.MethodPost, path: "/publish/bulk", scope: apitypes.ScopePublish, tag: "publish",
 		summary: "Publish multiple messages", description: "Messages are published in order. If one fails, the remaining messages are still published.",
 		errors: []int{http.StatusRequestEntityTooLarge}, maxBody: maximumBulkBody,
 	}, func(ctx context.Context, in *bulkInput) (*body[bulkResult], error) {
@@ -84,9 +85,9 @@ func (api *publishAPI) register(a huma.API) {
 	})
 }
 
-func (api *publishAPI) publish(v tenantView, m *MessageView) (publishResult, error) {
+func (api *publishAPI) publish(v tenantView, m *apitypes.MessageView) (publishResult, error) {
 	p := publishResult{Topic: m.Topic}
-	pk, err := m.packet()
+	pk, err := packetOf(m)
 	if err == nil {
 		if page, err := api.server.Subscriptions(mqtt.SubscriptionQuery{Tenant: v.name(), Topic: v.fullTopic(m.Topic), Limit: 1}); err == nil {
 			p.Subscriptions = page.Total + api.server.UnattendedConsumerGroups(v.name(), v.fullTopic(m.Topic))
@@ -106,7 +107,7 @@ func parseImport(line []byte) (*packets.Publish, error) {
 	if err := json.Unmarshal(line, &m); err != nil {
 		return nil, err
 	}
-	pk, err := m.packet()
+	pk, err := packetOf(&m.MessageView)
 	if err != nil {
 		return nil, err
 	}

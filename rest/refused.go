@@ -16,15 +16,6 @@ import (
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// RefusedCount describes the size of a bridge's dead-letter queue.
-type RefusedCount struct {
-	Name      string `json:"name" doc:"The bridge name. Rules appear as rule:NAME, consumer groups as consumers:NAME, and webhook names start with webhook-."`
-	Messages  int    `json:"messages" doc:"The number of messages in the dead-letter queue."`
-	Bytes     int64  `json:"bytes" doc:"The total size of those messages."`
-	Discarded int64  `json:"discarded" doc:"Messages discarded because the dead-letter queue was full. The count survives a restart."`
-	Removed   bool   `json:"removed,omitzero" doc:"The bridge no longer runs here. Its messages can be read and deleted, but not resent."`
-}
-
 // RefusedMessage is a message or client event in a bridge's dead-letter queue.
 type RefusedMessage struct {
 	ID        uint64
@@ -46,7 +37,7 @@ var ErrNotRefused = errors.New("no dead-lettered message has this ID")
 // error.
 type Refused interface {
 	// Counts returns one entry for each bridge.
-	Counts() []RefusedCount
+	Counts() []apitypes.RefusedCount
 	// Each calls f for the messages with an ID of at least from, in order, until f returns false.
 	Each(name string, from uint64, f func(*RefusedMessage) bool) error
 	// Resend appends messages to the bridge's queue.
@@ -55,10 +46,10 @@ type Refused interface {
 }
 
 type refusedCounts struct {
-	Bridges []RefusedCount `json:"bridges" nullable:"false" doc:"The bridges that have dead-lettered messages or have discarded some."`
+	Bridges []apitypes.RefusedCount `json:"bridges" nullable:"false" doc:"The bridges that have dead-lettered messages or have discarded some."`
 }
 
-type refusedView apitypes.Refused[MessageView]
+type refusedView apitypes.Refused
 
 type refusedPage struct {
 	Messages []refusedView `json:"messages" nullable:"false" doc:"Oldest first."`
@@ -90,26 +81,26 @@ const (
 func (api *bridgeAPI) refusedOperations(a huma.API) {
 	notFound := []int{http.StatusNotFound}
 	register(a, operation{
-		id: "countRefused", method: http.MethodGet, path: "/refused", scope: ScopeInspect, tag: "bridges",
+		id: "countRefused", method: http.MethodGet, path: "/refused", scope: apitypes.ScopeInspect, tag: "bridges",
 		summary: "Count the dead-lettered messages of bridges, rules and webhooks",
 	}, api.countRefused)
 	register(a, operation{
-		id: "listRefused", method: http.MethodGet, path: "/bridges/{name}/refused", scope: ScopeRead, tag: "bridges",
+		id: "listRefused", method: http.MethodGet, path: "/bridges/{name}/refused", scope: apitypes.ScopeRead, tag: "bridges",
 		summary: "List the messages in a bridge's dead-letter queue", errors: notFound,
 	}, api.listRefused)
 	register(a, operation{
-		id: "getRefused", method: http.MethodGet, path: "/bridges/{name}/refused/{id}", scope: ScopeRead, tag: "bridges",
+		id: "getRefused", method: http.MethodGet, path: "/bridges/{name}/refused/{id}", scope: apitypes.ScopeRead, tag: "bridges",
 		summary: "Get a dead-lettered message", errors: notFound,
 	}, api.getRefused)
 	register(a, operation{
-		id: "resendRefused", method: http.MethodPost, path: "/bridges/{name}/refused/resend", scope: ScopeAdmin, tag: "bridges",
+		id: "resendRefused", method: http.MethodPost, path: "/bridges/{name}/refused/resend", scope: apitypes.ScopeAdmin, tag: "bridges",
 		summary: "Resend dead-lettered messages", errors: notFound,
 		description: "The messages are appended to the bridge's queue. A message that is dead-lettered again gets a new ID.",
 	}, func(ctx context.Context, in *chooseRefusedInput) (*body[apitypes.RefusedDone], error) {
 		return api.withRefused(ctx, in, Refused.Resend)
 	})
 	register(a, operation{
-		id: "deleteRefused", method: http.MethodDelete, path: "/bridges/{name}/refused", scope: ScopeAdmin, tag: "bridges",
+		id: "deleteRefused", method: http.MethodDelete, path: "/bridges/{name}/refused", scope: apitypes.ScopeAdmin, tag: "bridges",
 		summary: "Delete dead-lettered messages", errors: notFound,
 	}, func(ctx context.Context, in *chooseRefusedInput) (*body[apitypes.RefusedDone], error) {
 		return api.withRefused(ctx, in, Refused.Delete)
@@ -117,7 +108,7 @@ func (api *bridgeAPI) refusedOperations(a huma.API) {
 }
 
 func (api *bridgeAPI) countRefused(context.Context, *struct{}) (*body[refusedCounts], error) {
-	counts := refusedCounts{Bridges: []RefusedCount{}}
+	counts := refusedCounts{Bridges: []apitypes.RefusedCount{}}
 	if api.refused == nil {
 		return respond(counts), nil
 	}

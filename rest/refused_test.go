@@ -26,10 +26,10 @@ func newMemoryRefused(payloads ...string) *memoryRefused {
 	return m
 }
 
-func (m *memoryRefused) Counts() []RefusedCount {
+func (m *memoryRefused) Counts() []apitypes.RefusedCount {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return []RefusedCount{{Name: "factory", Messages: len(m.all)}}
+	return []apitypes.RefusedCount{{Name: "factory", Messages: len(m.all)}}
 }
 
 func (m *memoryRefused) Each(name string, from uint64, f func(*RefusedMessage) bool) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // pausedBody is an empty part of a body, which calls a function when it is read.
@@ -34,7 +35,7 @@ func TestBodiesCountAgainstTheMemoryBudget(t *testing.T) {
 	t.Parallel()
 	for _, tenants := range []bool{false, true} {
 		a := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{Tenants: tenants, MemoryBudget: 4 << 20}))
-		login, other := as(a.token(ScopeAdmin)), as(a.token(ScopeAdmin))
+		login, other := as(a.token(apitypes.ScopeAdmin)), as(a.token(apitypes.ScopeAdmin))
 		if tenants {
 			a.expect("POST /tenants", `{"name":"a"}`, 201, "")
 			a.expect("POST /tenants", `{"name":"b"}`, 201, "")
@@ -65,7 +66,7 @@ func TestRevokedKeyCannotFinishARequest(t *testing.T) {
 	t.Parallel()
 	for path, first := range map[string]string{"/retained/import": `{"topic":"before","payload":"x"}` + "\n", "/publish": " "} {
 		a := newTestAPI(t)
-		login, revoke := as(a.token(ScopeAdmin)), pausedBody(func() { a.keys.Revoke(a.keys.List()[0].ID) })
+		login, revoke := as(a.token(apitypes.ScopeAdmin)), pausedBody(func() { a.keys.Revoke(a.keys.List()[0].ID) })
 		status := a.postParts(path, login, -1, strings.NewReader(first), revoke, strings.NewReader(`{"topic":"after","payload":"x","retain":true}`))
 		if _, published := a.server.RetainedMessage("after"); published || status != 401 {
 			t.Errorf("%s: status %d, published = %t", path, status, published)

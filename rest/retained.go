@@ -64,11 +64,11 @@ type retainedAPI struct {
 
 func (api *retainedAPI) register(a huma.API) {
 	register(a, operation{
-		id: "listRetained", method: http.MethodGet, path: "/retained", scope: ScopeRead, tag: "retained",
+		id: "listRetained", method: http.MethodGet, path: "/retained", scope: apitypes.ScopeRead, tag: "retained",
 		summary: "List retained messages",
 	}, api.listRetained)
 	register(a, operation{
-		id: "getRetained", method: http.MethodGet, path: "/retained/message", scope: ScopeRead, tag: "retained",
+		id: "getRetained", method: http.MethodGet, path: "/retained/message", scope: apitypes.ScopeRead, tag: "retained",
 		summary: "Get the retained message of a topic", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *retainedInput) (*body[receivedView], error) {
 		m, ok := api.server.RetainedMessage(viewOf(ctx).fullTopic(in.Topic))
@@ -81,13 +81,13 @@ func (api *retainedAPI) register(a huma.API) {
 		return respond(viewOf(ctx).retained(m)), nil
 	})
 	register(a, operation{
-		id: "deleteRetained", method: http.MethodDelete, path: "/retained/message", scope: ScopeAdmin, tag: "retained",
+		id: "deleteRetained", method: http.MethodDelete, path: "/retained/message", scope: apitypes.ScopeAdmin, tag: "retained",
 		summary:     "Clear the retained message of a topic",
 		description: "Publishes an empty retained message, as a client would. Subscribers of the topic receive it.",
 		errors:      []int{http.StatusNotFound},
 	}, api.deleteRetained)
 	register(a, operation{
-		id: "clearRetained", method: http.MethodDelete, path: "/retained", scope: ScopeAdmin, tag: "retained",
+		id: "clearRetained", method: http.MethodDelete, path: "/retained", scope: apitypes.ScopeAdmin, tag: "retained",
 		summary:     "Clear the retained messages that a filter matches",
 		description: "Works like deleteRetained, one page at a time. Repeat the request with the returned cursor until no cursor is returned.",
 	}, api.clearRetained)
@@ -97,7 +97,7 @@ func (api *retainedAPI) register(a huma.API) {
 func (api *retainedAPI) retainedStreams(a huma.API) {
 	lines := &huma.Schema{Type: huma.TypeString, Format: "binary"}
 	export := operation{
-		id: "exportRetained", method: http.MethodGet, path: "/retained/export", scope: ScopeRead, tag: "retained",
+		id: "exportRetained", method: http.MethodGet, path: "/retained/export", scope: apitypes.ScopeRead, tag: "retained",
 		summary: "Export retained messages", description: "Streams messages as one JSON document per line, in the format that importRetained accepts.",
 	}
 	op := export.describe(a)
@@ -105,7 +105,7 @@ func (api *retainedAPI) retainedStreams(a huma.API) {
 	huma.Register(a, op, api.exportRetained)
 
 	imports := operation{
-		id: "importRetained", method: http.MethodPost, path: "/retained/import", scope: ScopeAdmin, tag: "retained",
+		id: "importRetained", method: http.MethodPost, path: "/retained/import", scope: apitypes.ScopeAdmin, tag: "retained",
 		summary: "Import retained messages",
 		description: "Publishes and retains a stream of messages, one JSON document per line of at most 16 MiB. Subscribers receive them in order for each " +
 			"topic. If a line is invalid, all earlier messages are stored, and a few later ones may be.",

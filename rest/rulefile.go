@@ -7,40 +7,17 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
-
-// WrittenRule is a rule as written in the configuration file.
-type WrittenRule struct {
-	Name    string `json:"name"`
-	Enabled bool   `json:"enabled"`
-	Text    string `json:"text" doc:"The rule's settings in YAML, including comments."`
-	Source  string `json:"source,omitempty" doc:"Where the entry comes from: file, environment, startup or stored."`
-	ETag    string `json:"etag" doc:"The value to send in If-Match when changing the rule, including the quotes."`
-}
-
-// WrittenRules are the rules in the configuration file, including those that
-// are disabled or await a reload.
-type WrittenRules struct {
-	File     string        `json:"file,omitempty" doc:"The name of the configuration file. Omitted if the broker does not use a file in its native format."`
-	ReadOnly string        `json:"read_only,omitempty" doc:"Why rules cannot be changed through the API, and how to fix that. Omitted if they can be changed."`
-	Rules    []WrittenRule `json:"rules" nullable:"false" doc:"In file order."`
-}
-
-// RuleChange is a change to one rule.
-type RuleChange struct {
-	Name    string // "" adds a rule
-	Text    string // the rule in YAML; "" leaves it unchanged
-	Enabled *bool  // nil uses the setting in Text
-	Delete  bool
-}
 
 // RuleFile is the file that contains the rules. It is safe for concurrent use.
 type RuleFile interface {
 	// Read returns the rules currently in the file. ETag need not be set.
-	Read() WrittenRules
+	Read() apitypes.WrittenRules
 	// Change writes and applies a change, and returns the rule's resulting name. The error is ErrNoRule,
 	// ErrBadRule, or an explanation of why the file cannot be changed.
-	Change(RuleChange) (name string, err error)
+	Change(EntryChange) (name string, err error)
 }
 
 // Errors of a RuleFile.
@@ -78,40 +55,42 @@ func (api *ruleAPI) ruleFileOperations(a huma.API) {
 		return "", nil
 	}}
 	register(a, operation{
-		id: "listWrittenRules", method: http.MethodGet, path: "/config/rules", scope: ScopeAdmin, tag: "rules",
+		id: "listWrittenRules", method: http.MethodGet, path: "/config/rules", scope: apitypes.ScopeAdmin, tag: "rules",
 		summary: "List the rules as written in the configuration file",
-	}, func(context.Context, *struct{}) (*body[WrittenRules], error) { return respond(api.writtenRules()), nil })
+	}, func(context.Context, *struct{}) (*body[apitypes.WrittenRules], error) {
+		return respond(api.writtenRules()), nil
+	})
 	register(a, operation{
-		id: "addRule", method: http.MethodPost, path: "/config/rules", scope: ScopeAdmin, tag: "rules",
+		id: "addRule", method: http.MethodPost, path: "/config/rules", scope: apitypes.ScopeAdmin, tag: "rules",
 		summary: "Add a rule", description: about, status: http.StatusCreated, errors: []int{http.StatusConflict, http.StatusServiceUnavailable},
-	}, func(ctx context.Context, in *addRuleInput) (*body[WrittenRule], error) {
+	}, func(ctx context.Context, in *addRuleInput) (*body[apitypes.WrittenRule], error) {
 		rule.mu.Lock()
 		defer rule.mu.Unlock()
-		return api.changeRule(ctx, RuleChange{Text: in.Body.Text, Enabled: in.Body.Enabled})
+		return api.changeRule(ctx, EntryChange{Text: in.Body.Text, Enabled: in.Body.Enabled})
 	})
 	register(a, operation{
-		id: "changeRule", method: http.MethodPatch, path: "/config/rules/{name}", scope: ScopeAdmin, tag: "rules", edits: rule,
+		id: "changeRule", method: http.MethodPatch, path: "/config/rules/{name}", scope: apitypes.ScopeAdmin, tag: "rules", edits: rule,
 		summary: "Change, enable or disable a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
-	}, func(ctx context.Context, in *changeRuleInput) (*body[WrittenRule], error) {
-		return api.changeRule(ctx, RuleChange{Name: in.Name, Text: in.Body.Text, Enabled: in.Body.Enabled})
+	}, func(ctx context.Context, in *changeRuleInput) (*body[apitypes.WrittenRule], error) {
+		return api.changeRule(ctx, EntryChange{Name: in.Name, Text: in.Body.Text, Enabled: in.Body.Enabled})
 	})
 	register(a, operation{
-		id: "deleteRule", method: http.MethodDelete, path: "/config/rules/{name}", scope: ScopeAdmin, tag: "rules", edits: rule,
+		id: "deleteRule", method: http.MethodDelete, path: "/config/rules/{name}", scope: apitypes.ScopeAdmin, tag: "rules", edits: rule,
 		summary: "Delete a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *RuleInput) (*struct{}, error) {
-		_, err := api.changeRule(ctx, RuleChange{Name: in.Name, Delete: true})
+		_, err := api.changeRule(ctx, EntryChange{Name: in.Name, Delete: true})
 		return nil, err
 	})
 }
 
 const noRuleFile = "this server does not load its rules from a file"
 
-func (api *ruleAPI) writtenRules() WrittenRules {
+func (api *ruleAPI) writtenRules() apitypes.WrittenRules {
 	if api.ruleFile == nil {
-		return WrittenRules{ReadOnly: noRuleFile, Rules: []WrittenRule{}}
+		return apitypes.WrittenRules{ReadOnly: noRuleFile, Rules: []apitypes.WrittenRule{}}
 	}
 	all := api.ruleFile.Read()
-	all.Rules = append([]WrittenRule{}, all.Rules...)
+	all.Rules = append([]apitypes.WrittenRule{}, all.Rules...)
 	for i := range all.Rules {
 		version, _ := versionOf(all.Rules[i].Text) // strings always encode
 		all.Rules[i].ETag = `"` + version + `"`
@@ -120,7 +99,7 @@ func (api *ruleAPI) writtenRules() WrittenRules {
 }
 
 // writtenRule returns the rule with the given name, or nil.
-func (api *ruleAPI) writtenRule(name string) *WrittenRule {
+func (api *ruleAPI) writtenRule(name string) *apitypes.WrittenRule {
 	for _, r := range api.writtenRules().Rules {
 		if r.Name == name {
 			return &r
@@ -130,7 +109,7 @@ func (api *ruleAPI) writtenRule(name string) *WrittenRule {
 }
 
 // changeRule applies a change, and adds the old and the new text to the audit log.
-func (api *ruleAPI) changeRule(ctx context.Context, c RuleChange) (*body[WrittenRule], error) {
+func (api *ruleAPI) changeRule(ctx context.Context, c EntryChange) (*body[apitypes.WrittenRule], error) {
 	if api.ruleFile == nil {
 		return nil, huma.Error409Conflict(noRuleFile)
 	}

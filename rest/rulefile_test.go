@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // hotFile is a file with the rule hot. Changes do not come at once: the API sees to that.
@@ -13,11 +15,11 @@ type hotFile struct {
 	err  error
 }
 
-func (f *hotFile) Read() WrittenRules {
-	return WrittenRules{File: "linnet.yaml", Rules: []WrittenRule{{Name: "hot", Text: f.text}}}
+func (f *hotFile) Read() apitypes.WrittenRules {
+	return apitypes.WrittenRules{File: "linnet.yaml", Rules: []apitypes.WrittenRule{{Name: "hot", Text: f.text}}}
 }
 
-func (f *hotFile) Change(c RuleChange) (string, error) {
+func (f *hotFile) Change(c EntryChange) (string, error) {
 	if f.err == nil {
 		f.text = cmp.Or(c.Text, f.text)
 	}
@@ -27,7 +29,7 @@ func (f *hotFile) Change(c RuleChange) (string, error) {
 func TestTwoPeopleEditARule(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t, func(o *Options) { o.RuleFile = &hotFile{text: "first"} })
-	read := header("If-Match", want[WrittenRules](a, 200, "GET", "/api/v1/config/rules", "").Rules[0].ETag)
+	read := header("If-Match", want[apitypes.WrittenRules](a, 200, "GET", "/api/v1/config/rules", "").Rules[0].ETag)
 	for _, tt := range []struct {
 		method, body string
 		status       int

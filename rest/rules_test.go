@@ -1,16 +1,20 @@
 package rest
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
+)
 
 // oneRule is a rule that passes everything on.
 type oneRule struct{}
 
-func (oneRule) List() []Rule {
-	return []Rule{{Name: "hot", Matched: 3, Dropped: map[string]int64{}, Recent: []RuleOutcome{}}}
+func (oneRule) List() []apitypes.Rule {
+	return []apitypes.Rule{{Name: "hot", Matched: 3, Dropped: map[string]int64{}, Recent: []apitypes.RuleOutcome{}}}
 }
 
-func (oneRule) Try(m RuleMessage) []RuleOutcome {
-	return []RuleOutcome{{Rule: "hot", Message: m, Result: "passes", Makes: []RuleOutput{{Topic: "alarms", Payload: m.Payload}}}}
+func (oneRule) Try(m apitypes.RuleMessage) []apitypes.RuleOutcome {
+	return []apitypes.RuleOutcome{{Rule: "hot", Message: m, Result: "passes", Makes: []apitypes.RuleOutput{{Topic: "alarms", Payload: m.Payload}}}}
 }
 
 func TestRules(t *testing.T) {

@@ -3,52 +3,32 @@ package rest
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/internal/quote"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
-
-// Source is the status of a source, which turns data from another system into messages. Counters
-// start when it is created.
-type Source struct {
-	Name      string    `json:"name"`
-	Kind      string    `json:"kind" doc:"The type of the source system: kafka or http."`
-	Connected bool      `json:"connected" doc:"Whether the source is ingesting records."`
-	Since     time.Time `json:"since,omitzero" doc:"When connected last changed. Omitted if it never has."`
-	Blocked   bool      `json:"blocked,omitzero" doc:"Whether connected is false because this broker is not accepting messages, for example because a queue with reject_publish is full."`
-	Behind    int64     `json:"behind" doc:"The consumer lag: unread records in Kafka, as of a few seconds ago."`
-
-	Received int64 `json:"received" doc:"Records and HTTP requests that were published as messages."`
-	Repeated int64 `json:"repeated" doc:"Duplicate records and HTTP requests that had already been published."`
-	Refused  int64 `json:"refused" doc:"Records and HTTP requests that could not be converted to a message, or whose message the broker refused."`
-	Expired  int64 `json:"expired" doc:"Records that Kafka deleted before they were read."`
-	Denied   int64 `json:"denied" doc:"HTTP requests with invalid credentials or an invalid signature."`
-
-	LastError   string    `json:"last_error,omitempty" doc:"The last error, and how to fix it."`
-	LastErrorAt time.Time `json:"last_error_at,omitzero"`
-}
 
 // Sources gives access to a broker's sources. It is safe for concurrent use.
 type Sources interface {
 	// List returns all sources, in configuration order.
-	List() []Source
+	List() []apitypes.Source
 }
 
 type sourceList struct {
-	Sources []Source `json:"sources" nullable:"false" doc:"In configuration order."`
+	Sources []apitypes.Source `json:"sources" nullable:"false" doc:"In configuration order."`
 }
 
 func (api *bridgeAPI) sourceOperations(a huma.API) {
 	register(a, operation{
-		id: "listSources", method: http.MethodGet, path: "/sources", scope: ScopeInspect, tag: "bridges", summary: "List sources, which ingest messages from other systems",
+		id: "listSources", method: http.MethodGet, path: "/sources", scope: apitypes.ScopeInspect, tag: "bridges", summary: "List sources, which ingest messages from other systems",
 	}, func(ctx context.Context, _ *struct{}) (*body[sourceList], error) {
-		list := sourceList{Sources: []Source{}}
+		list := sourceList{Sources: []apitypes.Source{}}
 		if api.sources != nil {
 			list.Sources = append(list.Sources, api.sources.List()...)
 		}
-		if !identityOf(ctx).may(ScopeRead) {
+		if !identityOf(ctx).may(apitypes.ScopeRead) {
 			for i := range list.Sources {
 				list.Sources[i].LastError = quote.Omit(list.Sources[i].LastError)
 			}

@@ -57,14 +57,14 @@ type statsAPI struct {
 
 func (api *statsAPI) register(a huma.API) {
 	register(a, operation{
-		id: "getStats", method: http.MethodGet, path: "/stats", scope: ScopeInspect, tag: "stats", summary: "Get the current statistics",
+		id: "getStats", method: http.MethodGet, path: "/stats", scope: apitypes.ScopeInspect, tag: "stats", summary: "Get the current statistics",
 	}, func(context.Context, *struct{}) (*body[apitypes.Stats], error) {
 		v := viewStats(api.server.Stats())
 		v.BudgetBytes = api.server.Options().MemoryBudget
 		return respond(v), nil
 	})
 	register(a, operation{
-		id: "getSeries", method: http.MethodGet, path: "/stats/series", scope: ScopeInspect, tag: "stats", summary: "Get statistics over time",
+		id: "getSeries", method: http.MethodGet, path: "/stats/series", scope: apitypes.ScopeInspect, tag: "stats", summary: "Get statistics over time",
 	}, func(_ context.Context, in *seriesInput) (*body[seriesView], error) {
 		every, err := time.ParseDuration(in.Resolution)
 		if err != nil {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Limits on streams. A reader that falls further behind is disconnected.
@@ -112,12 +113,12 @@ func (api *streamAPI) register(a huma.API) {
 
 func (api *streamAPI) streamOperations(a huma.API) {
 	registerStream(a, operation{
-		id: "streamEvents", method: http.MethodGet, path: "/events", scope: ScopeInspect, tag: "streams",
+		id: "streamEvents", method: http.MethodGet, path: "/events", scope: apitypes.ScopeInspect, tag: "streams",
 		summary:     "Stream client events",
 		description: streamDescription,
 	}, typeSchema[clientEvent](a), api.streamEvents)
 	registerStream(a, operation{
-		id: "streamMessages", method: http.MethodGet, path: "/messages", scope: ScopeRead, tag: "streams",
+		id: "streamMessages", method: http.MethodGet, path: "/messages", scope: apitypes.ScopeRead, tag: "streams",
 		summary: "Stream messages", description: streamDescription,
 	}, typeSchema[receivedView](a), api.streamMessages)
 }

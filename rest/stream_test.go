@@ -404,7 +404,7 @@ func TestTrace(t *testing.T) {
 			t.Errorf("%q: %d %s", query, got, text)
 		}
 	}
-	if got, _ := a.text("GET", "/api/v1/trace?client_id=c&payload=true", "", as(a.token(ScopeRead))); got != 403 {
+	if got, _ := a.text("GET", "/api/v1/trace?client_id=c&payload=true", "", as(a.token(apitypes.ScopeRead))); got != 403 {
 		t.Errorf("payloads for a reader: %d", got)
 	}
 	short := a.stream(t, "/api/v1/trace?client_id=nobody&seconds=1")

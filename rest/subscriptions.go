@@ -76,18 +76,18 @@ type filterResults struct {
 
 func (api *clientAPI) subscriptionOperations(a huma.API) {
 	register(a, operation{
-		id: "listSubscriptions", method: http.MethodGet, path: "/subscriptions", scope: ScopeInspect, tag: "subscriptions",
+		id: "listSubscriptions", method: http.MethodGet, path: "/subscriptions", scope: apitypes.ScopeInspect, tag: "subscriptions",
 		summary: "List subscriptions", description: "Select by client_id, by topic, by both, or by filter.",
 		errors: []int{http.StatusServiceUnavailable},
 	}, api.listSubscriptions)
 	register(a, operation{
-		id: "subscribeClient", method: http.MethodPost, path: "/clients/{client_id}/subscribe", scope: ScopeAdmin, tag: "subscriptions",
+		id: "subscribeClient", method: http.MethodPost, path: "/clients/{client_id}/subscribe", scope: apitypes.ScopeAdmin, tag: "subscriptions",
 		summary:     "Subscribe on behalf of a client",
 		description: "The client does not need to be connected. The ACL applies as if the client had subscribed itself.",
 		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, api.subscribeClient)
 	register(a, operation{
-		id: "unsubscribeClient", method: http.MethodPost, path: "/clients/{client_id}/unsubscribe", scope: ScopeAdmin, tag: "subscriptions",
+		id: "unsubscribeClient", method: http.MethodPost, path: "/clients/{client_id}/unsubscribe", scope: apitypes.ScopeAdmin, tag: "subscriptions",
 		summary: "Unsubscribe on behalf of a client", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, api.unsubscribeClient)
 }

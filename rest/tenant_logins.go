@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // A confined API key or account is bound to the ID of its tenant, so that it does not open a later tenant with the same
@@ -22,7 +22,7 @@ import (
 
 const (
 	notBound      = "none"
-	accountPrefix = restext.AccountEntryPrefix
+	accountPrefix = AccountEntryPrefix
 
 	fingerprintIterations = 10_000
 )
@@ -45,7 +45,7 @@ func passwordEntryID(a *Account) string {
 
 func newAccountEntry(id string, a *Account, created time.Time, tenantID string) *storedKey {
 	return &storedKey{
-		Key:  Key{ID: id, Name: a.Name, Tenant: a.Tenant, Scopes: []Scope{}, Created: created.UTC()},
+		Key:  apitypes.Key{ID: id, Name: a.Name, Tenant: a.Tenant, Scopes: []apitypes.Scope{}, Created: created.UTC()},
 		Hash: strings.Repeat("0", 2*sha256.Size), TenantID: tenantID,
 	}
 }
@@ -244,7 +244,7 @@ func (l *tenantLogins) bind(find func(name string) *mqtt.Tenant) error {
 // may be as old as the backup, while the configuration still has the accounts of tenants that the restore has removed.
 func (l *tenantLogins) excludeTenantsAfterRestore() error {
 	var restoredAt *time.Time
-	if find := restext.Of(l.options).RestoredAt; find != nil {
+	if find := l.options.RestoredAt; find != nil {
 		restoredAt = find()
 	}
 	if restoredAt == nil {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/memory"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func asCustomer(r *http.Request) { r.SetBasicAuth("customer", "password") }
@@ -62,7 +62,7 @@ func TestKeysWithoutTenantID(t *testing.T) {
 func TestLoginsSurviveARestartWithoutStore(t *testing.T) {
 	t.Parallel()
 	first := newTestAPI(t, func(o *Options) {
-		o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []Scope{ScopeAdmin}, Tenant: "acme"}}
+		o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []apitypes.Scope{apitypes.ScopeAdmin}, Tenant: "acme"}}
 	})
 	var key func(*http.Request)
 	for range 2 {
@@ -80,8 +80,8 @@ func TestAccountsThatAreNewerThanARestoredKeyFile(t *testing.T) {
 	for restoredAt, status := range map[*time.Time]int{nil: 200, new(time.Now()): 403} {
 		store, _ := memory.NewStore(storage.Options{})
 		first := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{Tenants: true, Store: store}), func(o *Options) {
-			o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []Scope{ScopeAdmin}, Tenant: "acme"}}
-			restext.Of(o).RestoredAt = func() *time.Time { return restoredAt }
+			o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []apitypes.Scope{apitypes.ScopeAdmin}, Tenant: "acme"}}
+			o.RestoredAt = func() *time.Time { return restoredAt }
 		})
 		first.handler.Close()
 		a := withKeyFileOf(first, first.server)
@@ -115,7 +115,7 @@ func TestNewAccountWithTheNameOfAFormerCustomer(t *testing.T) {
 
 func setCustomerPassword(a *testAPI, password string) (login func(*http.Request)) {
 	a.t.Helper()
-	if err := a.handler.SetAccounts([]Account{{Name: "customer", Password: password, Scopes: []Scope{ScopeAdmin}, Tenant: "acme"}}); err != nil {
+	if err := a.handler.SetAccounts([]Account{{Name: "customer", Password: password, Scopes: []apitypes.Scope{apitypes.ScopeAdmin}, Tenant: "acme"}}); err != nil {
 		a.t.Fatal(err)
 	}
 	return func(r *http.Request) { r.SetBasicAuth("customer", password) }
@@ -128,7 +128,7 @@ func TestPasswordsOfAFormerCustomerStayRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := newTestAPIWith(t, mqtttest.NewServerWith(t, options), func(o *Options) {
-				o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []Scope{ScopeAdmin}, Tenant: "acme"}}
+				o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []apitypes.Scope{apitypes.ScopeAdmin}, Tenant: "acme"}}
 			})
 			a.expect("POST /tenants", `{"name":"acme"}`, 201, "")
 			a.expect("GET /clients", "", 200, "", setCustomerPassword(a, "rotated"))

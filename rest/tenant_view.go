@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // tenantView converts between the names that a caller uses and the server's full names. The zero value is an operator's,
@@ -18,7 +19,7 @@ import (
 type tenantView struct {
 	tenants  *mqtt.Tenants
 	tenant   *mqtt.Tenant
-	reserved func(filter string, write bool) bool // see restext.Extensions; may be nil
+	reserved func(filter string, write bool) bool // see Options.Reserved; may be nil
 }
 
 // viewOf returns the view of a request's caller.
@@ -140,7 +141,7 @@ func mapNames(names []string, convert func(string) string) (converted []string) 
 }
 
 // message converts a message that a selector has matched.
-func (v tenantView) message(pk *packets.Publish) MessageView {
+func (v tenantView) message(pk *packets.Publish) apitypes.MessageView {
 	m := viewMessage(pk)
 	m.Topic, m.ResponseTopic = v.localTopic(m.Topic), v.local(m.ResponseTopic)
 	return m

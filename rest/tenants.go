@@ -13,6 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // tenantQuota has the fields of mqtt.TenantQuota.
@@ -137,22 +138,22 @@ type tenantAPI struct {
 func (api *tenantAPI) register(a huma.API) {
 	failures := []int{http.StatusNotFound, http.StatusNotImplemented, http.StatusServiceUnavailable}
 	register(a, operation{
-		id: "listTenants", method: http.MethodGet, path: "/tenants", scope: ScopeInspect, tag: "tenants", summary: "List tenants with their quotas and usage",
+		id: "listTenants", method: http.MethodGet, path: "/tenants", scope: apitypes.ScopeInspect, tag: "tenants", summary: "List tenants with their quotas and usage",
 	}, api.list)
 	register(a, operation{
-		id: "getTenant", method: http.MethodGet, path: "/tenants/{name}", scope: ScopeInspect, tag: "tenants", summary: "Get a tenant", errors: failures,
+		id: "getTenant", method: http.MethodGet, path: "/tenants/{name}", scope: apitypes.ScopeInspect, tag: "tenants", summary: "Get a tenant", errors: failures,
 	}, api.get)
 	register(a, operation{
-		id: "createTenant", method: http.MethodPost, path: "/tenants", scope: ScopeAdmin, tag: "tenants", summary: "Create a tenant",
+		id: "createTenant", method: http.MethodPost, path: "/tenants", scope: apitypes.ScopeAdmin, tag: "tenants", summary: "Create a tenant",
 		description: "Returns 409 if the tenant exists, and 428 if topics under its name are in use and adopt is not set.", status: http.StatusCreated,
 		errors: []int{http.StatusConflict, http.StatusPreconditionRequired, http.StatusNotImplemented, http.StatusServiceUnavailable},
 	}, api.create)
 	register(a, operation{
-		id: "changeTenant", method: http.MethodPatch, path: "/tenants/{name}", scope: ScopeAdmin, tag: "tenants",
+		id: "changeTenant", method: http.MethodPatch, path: "/tenants/{name}", scope: apitypes.ScopeAdmin, tag: "tenants",
 		summary: "Change a tenant's quotas, or suspend or resume it", description: "Omitted fields are not changed.", errors: failures,
 	}, api.change)
 	register(a, operation{
-		id: "deleteTenant", method: http.MethodDelete, path: "/tenants/{name}", scope: ScopeAdmin, tag: "tenants", summary: "Delete a tenant and its data",
+		id: "deleteTenant", method: http.MethodDelete, path: "/tenants/{name}", scope: apitypes.ScopeAdmin, tag: "tenants", summary: "Delete a tenant and its data",
 		description: "Permanently deletes its sessions, messages, users and API keys. After an error, repeat the request.", errors: failures,
 	}, func(ctx context.Context, in *tenantInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("tenant", in.Name))

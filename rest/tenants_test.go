@@ -10,10 +10,10 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/memory"
 	"github.com/linnetmq/linnet/internal/payload"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -54,10 +54,10 @@ func newReservingAPI(t *testing.T, reserves bool) *testAPI {
 	}, tenantByUsername{})
 	a := newTestAPIWith(t, server, func(o *Options) {
 		o.Payloads, o.Metrics, o.Profiles = new(payload.Decoder), http.NotFoundHandler(), http.NotFoundHandler()
-		o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []Scope{ScopeAdmin}, Tenant: "acme"}}
-		restext.Of(o).Reserved = func(filter string, _ bool) bool { return reserves && topics.Overlaps("billing/#", filter) }
-		o.Explain = func(_ context.Context, q AccessQuestion) (AccessAnswer, error) {
-			return AccessAnswer{Decision: "deny", Rule: "hidden rule for " + q.ClientID + " on " + q.Topic}, nil
+		o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []apitypes.Scope{apitypes.ScopeAdmin}, Tenant: "acme"}}
+		o.Reserved = func(filter string, _ bool) bool { return reserves && topics.Overlaps("billing/#", filter) }
+		o.Explain = func(_ context.Context, q AccessQuestion) (apitypes.AccessAnswer, error) {
+			return apitypes.AccessAnswer{Decision: "deny", Rule: "hidden rule for " + q.ClientID + " on " + q.Topic}, nil
 		}
 	})
 	for _, name := range []string{"acme", otherTenant} {

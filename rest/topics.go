@@ -38,7 +38,7 @@ func (api *trafficAPI) register(a huma.API) {
 
 func (api *trafficAPI) topicOperations(a huma.API) {
 	register(a, operation{
-		id: "listTopics", method: http.MethodGet, path: "/topics", scope: ScopeInspect, tag: "topics",
+		id: "listTopics", method: http.MethodGet, path: "/topics", scope: apitypes.ScopeInspect, tag: "topics",
 		summary:     "List one level of topics",
 		description: "Returns one level of the topic tree, which is built from subscription filters and the topics of retained messages.",
 	}, func(ctx context.Context, in *listTopicsInput) (*body[levelPage], error) {

@@ -54,7 +54,7 @@ func (*trace) ID() string { return "trace" }
 
 func (api *streamAPI) traceOperations(a huma.API) {
 	registerStream(a, operation{
-		id: "trace", method: http.MethodGet, path: "/trace", scope: ScopeInspect, tag: "why",
+		id: "trace", method: http.MethodGet, path: "/trace", scope: apitypes.ScopeInspect, tag: "why",
 		summary: "Trace the packets and decisions for a client or topic",
 		description: streamDescription + " Select by client, user, address or topic; all specified criteria must match. A trace by topic alone inspects " +
 			`every message and slows the broker while it runs. At most four traces can run at once.`,
@@ -67,8 +67,8 @@ func (api *streamAPI) streamTrace(ctx context.Context, in *traceInput) (*huma.St
 		return nil, huma.Error422UnprocessableEntity("client_id, username, ip or topic is required")
 	case in.Topic != "" && topics.ValidFilter(in.Topic) != nil:
 		return nil, huma.Error422UnprocessableEntity(fmt.Sprintf("topic %q is not a valid topic filter", in.Topic))
-	case in.Payload && !identityOf(ctx).may(ScopeAdmin):
-		return nil, huma.Error403Forbidden("payloads: " + missingScope(ScopeAdmin))
+	case in.Payload && !identityOf(ctx).may(apitypes.ScopeAdmin):
+		return nil, huma.Error403Forbidden("payloads: " + missingScope(apitypes.ScopeAdmin))
 	}
 	api.log.Info("trace", "who", identityOf(ctx).name, "client_id", in.ClientID, "username", in.Username, "ip", in.IP, "topic", in.Topic, "payload", in.Payload)
 	addAudit(ctx, slog.String("client_id", in.ClientID))

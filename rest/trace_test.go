@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Each decision about a message shows up in a trace, with its reason.
@@ -18,8 +19,8 @@ func TestTraceOfDecisions(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 2}}, denyWrite{})
 	a := newTestAPIWith(t, s, func(o *Options) {
-		o.Explain = func(_ context.Context, q AccessQuestion) (AccessAnswer, error) {
-			return AccessAnswer{Rule: "rule for " + q.Action + " " + q.Topic + " by " + q.ClientID}, nil
+		o.Explain = func(_ context.Context, q AccessQuestion) (apitypes.AccessAnswer, error) {
+			return apitypes.AccessAnswer{Rule: "rule for " + q.Action + " " + q.Topic + " by " + q.ClientID}, nil
 		}
 	})
 	e := a.stream(t, "/api/v1/trace?topic=%23")

@@ -20,6 +20,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // TryPrefix is the prefix of the client identifiers of the test clients at /api/v1/try. Options.Connect must
@@ -35,10 +36,10 @@ const (
 
 // tryRequest is a command from the browser. One of Publish, Subscribe and Unsubscribe is set.
 type tryRequest struct {
-	ID          int                  `json:"id"`
-	Publish     *MessageView         `json:"publish"`
-	Subscribe   *subscriptionRequest `json:"subscribe"`
-	Unsubscribe string               `json:"unsubscribe"`
+	ID          int                   `json:"id"`
+	Publish     *apitypes.MessageView `json:"publish"`
+	Subscribe   *subscriptionRequest  `json:"subscribe"`
+	Unsubscribe string                `json:"unsubscribe"`
 }
 
 // tryResponse is the result of the request with the same ID.
@@ -75,8 +76,8 @@ func (api *streamAPI) serveTry(w http.ResponseWriter, r *http.Request) {
 	case api.connect == nil:
 		writeError(w, r, &httpError{http.StatusNotImplemented, "this server does not support the test client"})
 		return
-	case !who.may(ScopeRead) && !who.may(ScopePublish):
-		writeError(w, r, &httpError{http.StatusForbidden, missingScope(ScopeRead) + " or " + string(ScopePublish)})
+	case !who.may(apitypes.ScopeRead) && !who.may(apitypes.ScopePublish):
+		writeError(w, r, &httpError{http.StatusForbidden, missingScope(apitypes.ScopeRead) + " or " + string(apitypes.ScopePublish)})
 		return
 	case !isSameOrigin(r):
 		writeError(w, r, &httpError{http.StatusForbidden, "cross-site WebSocket connections are not allowed; a proxy must forward the Host header"})
@@ -117,7 +118,7 @@ func isSameOrigin(r *http.Request) bool {
 func (t *testClient) run(ctx context.Context) error {
 	server := t.api.server
 	t.guard.clientID, t.guard.prefixes = TryPrefix+rand.Text()[:12], server.Prefixes()
-	if !t.who.may(ScopeAdmin) {
+	if !t.who.may(apitypes.ScopeAdmin) {
 		if err := server.AddHook(&t.guard, nil); err != nil {
 			return err
 		}
@@ -237,8 +238,8 @@ func (t *testClient) handle(ctx context.Context, request *tryRequest) tryRespons
 	switch {
 	case request.Publish != nil:
 		err = t.publish(ctx, request.Publish)
-	case !t.who.may(ScopeRead):
-		err = errors.New(missingScope(ScopeRead))
+	case !t.who.may(apitypes.ScopeRead):
+		err = errors.New(missingScope(apitypes.ScopeRead))
 	case request.Subscribe != nil:
 		code, err = t.subscribe(ctx, request.Subscribe)
 	default:
@@ -269,7 +270,7 @@ func (t *testClient) subscribe(ctx context.Context, w *subscriptionRequest) (pac
 }
 
 // publish publishes a message through the MQTT client, and writes a line to the audit log.
-func (t *testClient) publish(ctx context.Context, m *MessageView) (err error) {
+func (t *testClient) publish(ctx context.Context, m *apitypes.MessageView) (err error) {
 	began, status := time.Now(), http.StatusOK
 	defer func() {
 		if err != nil {
@@ -278,10 +279,10 @@ func (t *testClient) publish(ctx context.Context, m *MessageView) (err error) {
 		rec := &auditRecord{attrs: []slog.Attr{slog.String("operation", "try"), slog.String("topic", m.Topic)}}
 		t.api.auditor.logChange(t.request, rec, t.who, status, began)
 	}()
-	if !t.who.may(ScopePublish) {
-		return errors.New(missingScope(ScopePublish))
+	if !t.who.may(apitypes.ScopePublish) {
+		return errors.New(missingScope(apitypes.ScopePublish))
 	}
-	pk, err := m.packet()
+	pk, err := packetOf(m)
 	if err != nil {
 		return err
 	}

@@ -6,10 +6,11 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
 )
 
-var errSharedNeedsAdmin = errors.New("a shared or exclusive subscription takes messages away from other clients: " + missingScope(ScopeAdmin))
+var errSharedNeedsAdmin = errors.New("a shared or exclusive subscription takes messages away from other clients: " + missingScope(apitypes.ScopeAdmin))
 
 // tryGuard is a hook that prevents one test client from making shared or exclusive subscriptions, which
 // affect other clients. It is added last, so it sees each filter as the server will: after $queue/ and topic

@@ -19,6 +19,7 @@ import (
 
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // tried is a WebSocket to try things with.
@@ -65,7 +66,7 @@ func withClients(t *testing.T) func(*Options) {
 func TestTryIsConcurrent(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t, withClients(t))
-	conn := a.try(t, a.token(ScopeAdmin))
+	conn := a.try(t, a.token(apitypes.ScopeAdmin))
 	conn.say(`{"id":1,"subscribe":{"filter":"#","qos":1}}`)
 	const messages = 50
 	for i := range messages {
@@ -95,7 +96,7 @@ func TestTryIsConcurrent(t *testing.T) {
 func TestTryShared(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t, withClients(t))
-	for scope, want := range map[Scope]string{ScopeRead: "requires the scope admin", ScopeAdmin: `"ok":true`} {
+	for scope, want := range map[apitypes.Scope]string{apitypes.ScopeRead: "requires the scope admin", apitypes.ScopeAdmin: `"ok":true`} {
 		conn := a.try(t, a.token(scope))
 		for _, filter := range []string{"$share/workers/jobs/#", "$exclusive/jobs"} {
 			conn.say(`{"id":1,"subscribe":{"filter":%q}}`, filter)
@@ -109,7 +110,7 @@ func TestTryShared(t *testing.T) {
 func TestTryWithRevokedKey(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t, withClients(t))
-	conn := a.try(t, a.token(ScopeAdmin))
+	conn := a.try(t, a.token(apitypes.ScopeAdmin))
 	if err := a.keys.Revoke(a.keys.List()[0].ID); err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +130,7 @@ func endsWithKey(t *testing.T, f func(ctx context.Context, t *testing.T, h *Hand
 			t.Fatal(err)
 		}
 		began := time.Now()
-		key, _, err := keys.Create("short", []Scope{ScopeRead}, began.Add(lasts))
+		key, _, err := keys.Create("short", []apitypes.Scope{apitypes.ScopeRead}, began.Add(lasts))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,30 +14,24 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/syserr"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
-
-// User is an entry of the password file.
-type User struct {
-	Username string `json:"username"`
-	Hash     string `json:"hash" doc:"How the password is hashed." example:"argon2id"`
-	ReadOnly bool   `json:"read_only,omitempty" doc:"Whether the user is prohibited from publishing."`
-	ETag     string `json:"etag,omitempty" doc:"The value to send in If-Match when changing the user, including the quotes. It changes when the password changes and when the broker restarts."`
-}
 
 // UserFile is the password file for MQTT clients. It is safe for concurrent use.
 type UserFile interface {
 	// List returns all users in the order of the file.
-	List() ([]User, error)
+	List() ([]apitypes.User, error)
 	// Set adds a user or changes a user's password, effective immediately.
 	Set(username, password string) (replaced bool, err error)
+	// SetReadOnly is like Set, and also prohibits the user from publishing.
+	SetReadOnly(username, password string) (replaced bool, err error)
 	// Delete removes a user and closes the user's connections; found is false if there is no such user.
 	Delete(username string) (found bool, err error)
 }
 
 type userList struct {
-	Users []User `json:"users" nullable:"false"`
+	Users []apitypes.User `json:"users" nullable:"false"`
 }
 
 // UserInput identifies a user. It is exported for the same reason as PageInput.
@@ -78,7 +72,7 @@ const (
 // userAPI implements the operations for the password file.
 type userAPI struct {
 	userFile UserFile
-	review   func(username string) []string // see restext.Host; may be nil
+	review   func(username string) []string // see Host; may be nil
 }
 
 func (api *userAPI) register(a huma.API) {
@@ -93,40 +87,40 @@ func (api *userAPI) register(a huma.API) {
 		return cmp.Or(strings.Trim(found.ETag, `"`), "exists"), nil
 	}}
 	register(a, operation{
-		id: "listUsers", method: http.MethodGet, path: "/users", scope: ScopeAdmin, tag: "users",
+		id: "listUsers", method: http.MethodGet, path: "/users", scope: apitypes.ScopeAdmin, tag: "users",
 		summary: "List the users in the password file, or else those in the user database", errors: failures,
 	}, func(context.Context, *struct{}) (*body[userList], error) {
 		users, err := api.users()
-		return respond(userList{append([]User{}, users...)}), err
+		return respond(userList{append([]apitypes.User{}, users...)}), err
 	})
 	register(a, operation{
-		id: "getUser", method: http.MethodGet, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
+		id: "getUser", method: http.MethodGet, path: "/users/{username}", scope: apitypes.ScopeAdmin, tag: "users",
 		summary: "Get a user", errors: missing, edits: user,
 	}, api.getUser)
 	register(a, operation{
-		id: "addUser", method: http.MethodPost, path: "/users", scope: ScopeAdmin, tag: "users",
+		id: "addUser", method: http.MethodPost, path: "/users", scope: apitypes.ScopeAdmin, tag: "users",
 		summary: "Add a user", status: http.StatusNoContent, errors: []int{http.StatusNotImplemented, http.StatusConflict},
-	}, func(ctx context.Context, in *addUserInput) (*restext.Warnings, error) {
+	}, func(ctx context.Context, in *addUserInput) (*apitypes.Warnings, error) {
 		user.mu.Lock()
 		defer user.mu.Unlock()
 		return api.changed(in.Body.Username, api.setPassword(ctx, in.Body.Username, in.Body.Password, false, in.Body.ReadOnly))
 	})
 	register(a, operation{
-		id: "setPassword", method: http.MethodPut, path: "/users/{username}/password", scope: ScopeAdmin, tag: "users",
+		id: "setPassword", method: http.MethodPut, path: "/users/{username}/password", scope: apitypes.ScopeAdmin, tag: "users",
 		summary: "Change a user's password", description: "Connections that logged in with the old password are closed.",
 		status: http.StatusNoContent, errors: unchanged, edits: user,
-	}, func(ctx context.Context, in *setPasswordInput) (*restext.Warnings, error) {
+	}, func(ctx context.Context, in *setPasswordInput) (*apitypes.Warnings, error) {
 		return api.changed(in.Username, api.setPassword(ctx, in.Username, in.Body.Password, true, false))
 	})
 	register(a, operation{
-		id: "setUser", method: http.MethodPut, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
+		id: "setUser", method: http.MethodPut, path: "/users/{username}", scope: apitypes.ScopeAdmin, tag: "users",
 		summary: "Add a user, or change the password of an existing one",
 		description: "Connections that logged in with the old password are closed. This operation accepts a password of any length; for passwords that " +
 			"people choose, use addUser and setPassword.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotImplemented, http.StatusConflict}, edits: user,
 	}, api.setUser)
 	register(a, operation{
-		id: "deleteUser", method: http.MethodDelete, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
+		id: "deleteUser", method: http.MethodDelete, path: "/users/{username}", scope: apitypes.ScopeAdmin, tag: "users",
 		summary: "Delete a user", description: "The user's connections are closed. The sessions remain and are available to the next user with this " +
 			"username; to delete them, call deleteClients with username.",
 		errors: unchanged, edits: user,
@@ -134,14 +128,14 @@ func (api *userAPI) register(a huma.API) {
 }
 
 // changed returns the response to a change.
-func (api *userAPI) changed(username string, err error) (*restext.Warnings, error) {
+func (api *userAPI) changed(username string, err error) (*apitypes.Warnings, error) {
 	if err != nil || api.review == nil {
 		return nil, err
 	}
-	return restext.Warn(api.review(username)), nil
+	return Warn(api.review(username)), nil
 }
 
-func (api *userAPI) users() ([]User, error) {
+func (api *userAPI) users() ([]apitypes.User, error) {
 	if api.userFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
 	}
@@ -150,19 +144,19 @@ func (api *userAPI) users() ([]User, error) {
 }
 
 // user returns the user with the given name, or nil.
-func (api *userAPI) user(name string) (*User, error) {
+func (api *userAPI) user(name string) (*apitypes.User, error) {
 	if finder, ok := api.userFile.(UserFinder); ok {
 		found, err := finder.Find(name)
 		return found, problemOf(err)
 	}
 	users, err := api.users()
-	if i := slices.IndexFunc(users, func(u User) bool { return u.Username == name }); i >= 0 && err == nil {
+	if i := slices.IndexFunc(users, func(u apitypes.User) bool { return u.Username == name }); i >= 0 && err == nil {
 		return &users[i], nil
 	}
 	return nil, err
 }
 
-func (api *userAPI) getUser(_ context.Context, in *UserInput) (*body[User], error) {
+func (api *userAPI) getUser(_ context.Context, in *UserInput) (*body[apitypes.User], error) {
 	found, err := api.user(in.Username)
 	if found == nil {
 		return nil, cmp.Or[error](err, huma.Error404NotFound(noSuchUser))
@@ -203,10 +197,10 @@ func (api *userAPI) set(ctx context.Context, name, password string, readOnly boo
 		return api.userFile.Set(name, password)
 	}
 	addAudit(ctx, slog.Bool("read_only", true))
-	return restext.SetReadOnly(api.userFile, name, password)
+	return api.userFile.SetReadOnly(name, password)
 }
 
-func (api *userAPI) setUser(ctx context.Context, in *setUserInput) (*restext.Warnings, error) {
+func (api *userAPI) setUser(ctx context.Context, in *setUserInput) (*apitypes.Warnings, error) {
 	addAudit(ctx, slog.String("username", in.Username))
 	if api.userFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
@@ -216,7 +210,7 @@ func (api *userAPI) setUser(ctx context.Context, in *setUserInput) (*restext.War
 	return api.changed(in.Username, problemOfUserChange(err))
 }
 
-func (api *userAPI) deleteUser(ctx context.Context, in *UserInput) (*restext.Warnings, error) {
+func (api *userAPI) deleteUser(ctx context.Context, in *UserInput) (*apitypes.Warnings, error) {
 	addAudit(ctx, slog.String("username", in.Username))
 	if api.userFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
@@ -230,5 +224,5 @@ func (api *userAPI) deleteUser(ctx context.Context, in *UserInput) (*restext.War
 
 // UserFinder is a UserFile that can return one user, or nil, without listing all of them.
 type UserFinder interface {
-	Find(username string) (*User, error)
+	Find(username string) (*apitypes.User, error)
 }

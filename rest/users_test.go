@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // memoryUsers is a password file without a file.
@@ -14,11 +16,11 @@ type memoryUsers struct {
 	names []string
 }
 
-func (m *memoryUsers) List() (all []User, err error) {
+func (m *memoryUsers) List() (all []apitypes.User, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, name := range m.names {
-		all = append(all, User{Username: name, Hash: "argon2id"})
+		all = append(all, apitypes.User{Username: name, Hash: "argon2id"})
 	}
 	return all, nil
 }
@@ -34,6 +36,10 @@ func (m *memoryUsers) Set(name, _ string) (replaced bool, err error) {
 	}
 	m.names = append(m.names, name)
 	return false, nil
+}
+
+func (m *memoryUsers) SetReadOnly(name, password string) (replaced bool, err error) {
+	return m.Set(name, password)
 }
 
 func (m *memoryUsers) Delete(name string) (found bool, err error) {

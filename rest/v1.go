@@ -15,9 +15,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/scan"
 )
 
@@ -29,7 +29,7 @@ type operation struct {
 	id          string
 	method      string
 	path        string // relative to /api/v1
-	scope       Scope
+	scope       apitypes.Scope
 	tag         string
 	summary     string
 	description string
@@ -77,8 +77,8 @@ type operationGroup interface{ register(huma.API) }
 
 func (h *Handler) operationGroups() []operationGroup {
 	o := &h.options
-	ext, users := restext.Of(o), &userAPI{userFile: o.UserFile}
-	clients := &clientAPI{server: o.Server, principal: ext.Principal, scans: h.scans, recorder: h.recorder}
+	users := &userAPI{userFile: o.UserFile}
+	clients := &clientAPI{server: o.Server, principal: o.Principal, scans: h.scans, recorder: h.recorder}
 	return []operationGroup{
 		clients,
 		&logAPI{recorder: h.recorder},
@@ -94,16 +94,16 @@ func (h *Handler) operationGroups() []operationGroup {
 		&keyAPI{keys: o.Keys, logins: h.tenantLogins, tenants: o.Server.Tenants()},
 		&tenantAPI{tenants: o.Server.Tenants(), requests: &h.tenantRequests, logins: h.tenantLogins, log: h.log},
 		&banAPI{bans: o.Bans, hasTenants: o.Server.Tenants() != nil},
-		&bridgeAPI{bridges: o.Bridges, refused: o.Refused, sources: o.Sources},
+		&bridgeAPI{bridges: o.Bridges, refused: o.Refused, webhooks: o.Webhooks, sources: o.Sources},
 		&ruleAPI{rules: o.Rules, ruleFile: o.RuleFile},
-		&configListAPI{file: ext.Lists, list: "bridges", one: "Bridge", many: "Bridges"},
-		&configListAPI{file: ext.Lists, list: "history", one: "History", many: "Histories"},
-		&configListAPI{file: ext.Lists, list: "consumers", one: "Consumer", many: "Consumers"},
+		&configListAPI{file: o.Lists, list: "bridges", one: "Bridge", many: "Bridges"},
+		&configListAPI{file: o.Lists, list: "history", one: "History", many: "Histories"},
+		&configListAPI{file: o.Lists, list: "consumers", one: "Consumer", many: "Consumers"},
 		&consumerAPI{server: o.Server, recorder: h.recorder},
 		&clusterAPI{cluster: o.Cluster},
 		users,
 		&diagnosisAPI{
-			server: o.Server, explain: o.Explain, principal: ext.Principal, recorder: h.recorder,
+			server: o.Server, explain: o.Explain, principal: o.Principal, recorder: h.recorder,
 			alarms: o.Alarms, bridges: o.Bridges, rules: o.Rules,
 		},
 		h.streams,
@@ -227,7 +227,7 @@ func problemOf(err error) error {
 		return huma.Error501NotImplemented(err.Error())
 	case errors.Is(err, mqtt.ErrNotConnected), errors.Is(err, mqtt.ErrManyWatches), errors.Is(err, mqtt.ErrTenantExists):
 		return huma.Error409Conflict(err.Error())
-	case errors.Is(err, mqtt.ErrServerClosed), errors.Is(err, scan.ErrBusy), errors.Is(err, restext.ErrNotReplicated),
+	case errors.Is(err, mqtt.ErrServerClosed), errors.Is(err, scan.ErrBusy), errors.Is(err, ErrNotReplicated),
 		errors.Is(err, mqtt.ErrStoreFull), errors.Is(err, mqtt.ErrStoreDown):
 		return huma.Error503ServiceUnavailable(err.Error())
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/traffic"
 )
 
@@ -17,7 +18,7 @@ type valuesInput struct {
 
 func (api *trafficAPI) valueOperations(a huma.API) {
 	register(a, operation{
-		id: "listTopicValues", method: http.MethodGet, path: "/topics/values", scope: ScopeRead, tag: "topics",
+		id: "listTopicValues", method: http.MethodGet, path: "/topics/values", scope: apitypes.ScopeRead, tag: "topics",
 		summary: "List the last messages of topics, one level at a time",
 		description: "Messages are recorded only while this endpoint is being polled, so repeat the request after a second. Use listTopics for the levels " +
 			"of subscriptions and retained messages, and getRetained for a retained message.",

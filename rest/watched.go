@@ -28,7 +28,7 @@ type unwatchInput struct {
 
 func (api *trafficAPI) watchOperations(a huma.API) {
 	register(a, operation{
-		id: "listWatched", method: http.MethodGet, path: "/topics/watched", scope: ScopeInspect, tag: "topics",
+		id: "listWatched", method: http.MethodGet, path: "/topics/watched", scope: apitypes.ScopeInspect, tag: "topics",
 		summary: "List the traffic of watched filters",
 	}, func(context.Context, *struct{}) (*body[watchedList], error) {
 		out := watchedList{Watched: []apitypes.Watched{}}
@@ -45,7 +45,7 @@ func (api *trafficAPI) watchOperations(a huma.API) {
 		return respond(out), nil
 	})
 	register(a, operation{
-		id: "watchTopics", method: http.MethodPost, path: "/topics/watched", scope: ScopeAdmin, tag: "topics",
+		id: "watchTopics", method: http.MethodPost, path: "/topics/watched", scope: apitypes.ScopeAdmin, tag: "topics",
 		summary: "Watch a filter",
 		description: "Counts messages on matching topics until the watch is removed or the broker stops. Up to 100 filters can be watched. Watching a " +
 			"filter again does not reset its counters.",
@@ -55,7 +55,7 @@ func (api *trafficAPI) watchOperations(a huma.API) {
 		return nil, problemOf(api.server.Watch(in.Body.Filter))
 	})
 	register(a, operation{
-		id: "unwatchTopics", method: http.MethodDelete, path: "/topics/watched", scope: ScopeAdmin, tag: "topics",
+		id: "unwatchTopics", method: http.MethodDelete, path: "/topics/watched", scope: apitypes.ScopeAdmin, tag: "topics",
 		summary: "Stop watching a filter", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *unwatchInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("filter", in.Filter))

@@ -55,7 +55,7 @@ func (api *diagnosisAPI) register(a huma.API) {
 
 func (api *diagnosisAPI) whyOperations(a huma.API) {
 	register(a, operation{
-		id: "why", method: http.MethodGet, path: "/why", scope: ScopeInspect, tag: "why",
+		id: "why", method: http.MethodGet, path: "/why", scope: apitypes.ScopeInspect, tag: "why",
 		summary: "Diagnose whether a message would reach a client, and if not, why",
 	}, func(ctx context.Context, in *whyInput) (*body[apitypes.Why], error) {
 		// Few subscriptions of one client match one topic, however many other clients there are.
@@ -226,7 +226,7 @@ func (d *diagnosis) addDenial(check, action, format string, args ...any) {
 	d.findings[len(d.findings)-1].Denied = action
 }
 
-func (d *diagnosis) ask(info *mqtt.SessionInfo, action, topic string) AccessAnswer {
+func (d *diagnosis) ask(info *mqtt.SessionInfo, action, topic string) apitypes.AccessAnswer {
 	return d.explain.answer(AccessQuestion{
 		Action: action, ClientID: info.ClientID, Username: info.Username, Listener: info.Listener, Remote: info.Remote, Topic: topic,
 	})

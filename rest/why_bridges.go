@@ -1,14 +1,10 @@
 package rest
 
-import "time"
+import (
+	"time"
 
-// LoopedTopic is a local topic on which a bridge or rule has stopped messages to prevent a loop.
-type LoopedTopic struct {
-	Topic    string
-	Count    int64
-	Last     time.Time
-	HopLimit bool // the last one had reached the bridge's hop limit; otherwise it had already crossed the bridge
-}
+	"github.com/linnetmq/linnet/rest/apitypes"
+)
 
 // checkLoops reports the messages on the topic that bridges have stopped in the last day. bridges may be nil.
 func (d *diagnosis) checkLoops(bridges Bridges) {
@@ -45,6 +41,6 @@ func (d *diagnosis) checkRuleLoops(rules Rules) {
 	}
 }
 
-func (d *diagnosis) concerns(l LoopedTopic) bool {
+func (d *diagnosis) concerns(l apitypes.LoopedTopic) bool {
 	return l.Topic == d.in.Topic && time.Since(l.Last) < 24*time.Hour
 }

@@ -12,9 +12,9 @@ import (
 
 func TestWhyReportsLoops(t *testing.T) {
 	t.Parallel()
-	looped := []LoopedTopic{{Topic: "ring", Count: 2, Last: time.Now()}, {Topic: "mesh", Last: time.Now(), HopLimit: true}, {Topic: "old"}}
+	looped := []apitypes.LoopedTopic{{Topic: "ring", Count: 2, Last: time.Now()}, {Topic: "mesh", Last: time.Now(), HopLimit: true}, {Topic: "old"}}
 	a := newTestAPIWith(t, mqtttest.NewServer(t), func(o *Options) {
-		o.Bridges = &memoryBridges{list: []Bridge{{Name: "cloud", Looped: looped}}}
+		o.Bridges = &memoryBridges{list: []apitypes.Bridge{{Name: "cloud", Looped: looped}}}
 	})
 	for topic, phrase := range map[string]string{"ring": "as a loop", "mesh": "hops", "old": "", "other": ""} {
 		text := fmt.Sprint(want[apitypes.Why](a, 200, "GET", "/api/v1/why?topic="+topic, "").Findings)
@@ -26,8 +26,8 @@ func TestWhyReportsLoops(t *testing.T) {
 
 type loopingRule struct{ oneRule }
 
-func (loopingRule) List() []Rule {
-	return []Rule{{Name: "hot", Looped: []LoopedTopic{{Topic: "ring", Count: 1, Last: time.Now()}}}}
+func (loopingRule) List() []apitypes.Rule {
+	return []apitypes.Rule{{Name: "hot", Looped: []apitypes.LoopedTopic{{Topic: "ring", Count: 1, Last: time.Now()}}}}
 }
 
 func TestWhyReportsLoopsOfRules(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/recorder"
@@ -126,7 +125,7 @@ func (d *diagnosis) checkAlarms(alarms Alarms) {
 		case subscriber, a.Client && a.Subject == d.in.Publisher:
 			d.addWarning("alarm", "%s for %q: %s", a.Name, a.Subject, a.Text)
 		case a.Critical, a.Name == "file_invalid", d.in.ClientID == mqtt.CollectorPrefix+"bridge:"+a.Subject:
-			d.addWarning("alarm", "%s: %s", a.Name, restext.RedactedAlarmText(a.Name, a.Subject, a.Text))
+			d.addWarning("alarm", "%s: %s", a.Name, RedactedAlarmText(a.Name, a.Subject, a.Text))
 		}
 	}
 }

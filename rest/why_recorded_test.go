@@ -35,8 +35,8 @@ func TestWhyOfABacklogInFlight(t *testing.T) {
 func TestWithheldIsNotLost(t *testing.T) {
 	t.Parallel()
 	a := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{}, denyDelivery{}), func(o *Options) {
-		o.Explain = func(context.Context, AccessQuestion) (AccessAnswer, error) {
-			return AccessAnswer{Decision: "deny", Rule: "acl.conf:12"}, nil
+		o.Explain = func(context.Context, AccessQuestion) (apitypes.AccessAnswer, error) {
+			return apitypes.AccessAnswer{Decision: "deny", Rule: "acl.conf:12"}, nil
 		}
 	})
 	a.lasting("c").Subscribe("secret/#", 1)

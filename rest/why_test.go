@@ -20,8 +20,8 @@ func TestWhy(t *testing.T) {
 	t.Parallel()
 	opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 2}}
 	a := newTestAPIWith(t, mqtttest.NewServerWith(t, opts, denyWrite{}, denyDelivery{}), func(o *Options) {
-		o.Explain = func(_ context.Context, q AccessQuestion) (AccessAnswer, error) {
-			return AccessAnswer{Rule: q.Action + " by acl.conf:12"}, nil
+		o.Explain = func(_ context.Context, q AccessQuestion) (apitypes.AccessAnswer, error) {
+			return apitypes.AccessAnswer{Rule: q.Action + " by acl.conf:12"}, nil
 		}
 	})
 	c := a.lasting("c")

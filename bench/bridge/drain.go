@@ -16,7 +16,7 @@ import (
 
 	"github.com/linnetmq/linnet/bench/internal/rawclient"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
@@ -207,11 +207,11 @@ func (b *broker) cpuSeconds(ctx context.Context) (float64, error) {
 }
 
 // awaitBridge waits until the bridge's status satisfies wanted.
-func (b *broker) awaitBridge(ctx context.Context, wanted func(*rest.Bridge) bool) error {
+func (b *broker) awaitBridge(ctx context.Context, wanted func(*apitypes.Bridge) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	for began := time.Now(); ; {
-		var list struct{ Bridges []rest.Bridge }
+		var list struct{ Bridges []apitypes.Bridge }
 		text, err := b.request(ctx, http.MethodGet, "/api/v1/bridges")
 		if err == nil && json.Unmarshal(text, &list) == nil && len(list.Bridges) == 1 && wanted(&list.Bridges[0]) {
 			return nil
@@ -225,7 +225,7 @@ func (b *broker) awaitBridge(ctx context.Context, wanted func(*rest.Bridge) bool
 }
 
 func (b *broker) pause(ctx context.Context) error {
-	if err := b.awaitBridge(ctx, func(is *rest.Bridge) bool { return is.Connected }); err != nil {
+	if err := b.awaitBridge(ctx, func(is *apitypes.Bridge) bool { return is.Connected }); err != nil {
 		return err
 	}
 	_, err := b.request(ctx, http.MethodPost, "/api/v1/bridges/other/pause")
@@ -236,7 +236,7 @@ func (b *broker) resume(ctx context.Context, n int) error {
 	if _, err := b.request(ctx, http.MethodPost, "/api/v1/bridges/other/resume"); err != nil {
 		return err
 	}
-	return b.awaitBridge(ctx, func(is *rest.Bridge) bool { return is.Forwarded >= int64(n) && is.Waiting == 0 })
+	return b.awaitBridge(ctx, func(is *apitypes.Bridge) bool { return is.Forwarded >= int64(n) && is.Waiting == 0 })
 }
 
 // session connects as the durable subscriber.

@@ -3,6 +3,7 @@ package adapt
 import (
 	"github.com/linnetmq/linnet/hooks/limits"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Bans lets the API list and change the bans of a limits.Hook, as returned by its Bans method.
@@ -10,14 +11,14 @@ func Bans(list *limits.Bans) rest.Bans { return bans{list} }
 
 type bans struct{ list *limits.Bans }
 
-func (b bans) List() []rest.Ban {
-	var all []rest.Ban
+func (b bans) List() []apitypes.Ban {
+	var all []apitypes.Ban
 	for _, one := range b.list.List() {
-		all = append(all, rest.Ban(one))
+		all = append(all, apitypes.Ban(one))
 	}
 	return all
 }
 
-func (b bans) Add(ban rest.Ban) error { return b.list.Add(limits.Ban(ban)) }
+func (b bans) Add(ban apitypes.Ban) error { return b.list.Add(limits.Ban(ban)) }
 
-func (b bans) Remove(ban rest.Ban) (found bool, err error) { return b.list.Remove(limits.Ban(ban)) }
+func (b bans) Remove(ban apitypes.Ban) (found bool, err error) { return b.list.Remove(limits.Ban(ban)) }

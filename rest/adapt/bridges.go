@@ -9,6 +9,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt/ruleview"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Bridges lets the API list, pause and resume a server's bridges. Its Try method reports the last connection
@@ -24,11 +25,11 @@ var targetKinds = map[string]string{
 	"*webhook.Target": "http", "*sql.Target": "sql", "*file.Target": "file",
 }
 
-func (all bridges) List() []rest.Bridge {
-	list := []rest.Bridge{}
+func (all bridges) List() []apitypes.Bridge {
+	list := []apitypes.Bridge{}
 	for _, b := range all {
 		s, o := b.Status(), b.Options()
-		list = append(list, rest.Bridge{
+		list = append(list, apitypes.Bridge{
 			Name: s.Name, Target: cmp.Or(targetKinds[fmt.Sprintf("%T", o.Target)], "custom"), Connected: s.Connected, Since: s.Since, Paused: s.Paused,
 			Waiting: s.Waiting, WaitingMaximum: o.Queue.MaximumMessages, WaitingBytes: s.WaitingBytes, WaitingBytesMaximum: o.Queue.MaximumBytes,
 			Inflight: s.UnderWay, Oldest: s.Oldest, Forwarded: s.Forwarded, Received: s.Received, Dropped: s.TotalDropped, Refused: s.Refused,
@@ -62,14 +63,14 @@ func (all bridges) Resume(name string) error {
 	return err
 }
 
-func (all bridges) Try(_ context.Context, name string) (rest.BridgeAttempt, error) {
+func (all bridges) Try(_ context.Context, name string) (apitypes.BridgeAttempt, error) {
 	b, err := all.find(name)
 	if err != nil {
-		return rest.BridgeAttempt{}, err
+		return apitypes.BridgeAttempt{}, err
 	}
 	s := b.Status()
 	if s.Connected && (!s.Refusing || s.Waiting == 0 || s.Paused) {
-		return rest.BridgeAttempt{Connected: true}, nil
+		return apitypes.BridgeAttempt{Connected: true}, nil
 	}
-	return rest.BridgeAttempt{Error: cmp.Or(s.LastError, "the target has not responded yet") + "; the bridge retries automatically"}, nil
+	return apitypes.BridgeAttempt{Error: cmp.Or(s.LastError, "the target has not responded yet") + "; the bridge retries automatically"}, nil
 }

@@ -8,23 +8,24 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Explain lets the API explain ACL decisions. explain is the Explain method of an auth.Hook, or a wrapper
 // around it.
-func Explain(explain func(*auth.Request) (auth.Explanation, error)) func(context.Context, rest.AccessQuestion) (rest.AccessAnswer, error) {
-	return func(_ context.Context, q rest.AccessQuestion) (rest.AccessAnswer, error) {
+func Explain(explain func(*auth.Request) (auth.Explanation, error)) func(context.Context, rest.AccessQuestion) (apitypes.AccessAnswer, error) {
+	return func(_ context.Context, q rest.AccessQuestion) (apitypes.AccessAnswer, error) {
 		r, err := AccessRequest(q)
 		if err != nil {
-			return rest.AccessAnswer{}, err
+			return apitypes.AccessAnswer{}, err
 		}
 		e, err := explain(r)
 		if err != nil {
-			return rest.AccessAnswer{}, err
+			return apitypes.AccessAnswer{}, err
 		}
-		out := rest.AccessAnswer{Decision: e.Decision.String(), Rule: e.Rule, Narrower: e.Narrower}
+		out := apitypes.AccessAnswer{Decision: e.Decision.String(), Rule: e.Rule, Narrower: e.Narrower}
 		for _, s := range e.Steps {
-			out.Steps = append(out.Steps, rest.AccessStep{Rule: s.Rule, Text: s.Text, Decision: s.Decision.String(), Why: s.Why})
+			out.Steps = append(out.Steps, apitypes.AccessStep{Rule: s.Rule, Text: s.Text, Decision: s.Decision.String(), Why: s.Why})
 		}
 		return out, nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Refused lets the API list, resend and delete the messages in the dead-letter queues of bridges. For a
@@ -16,10 +17,10 @@ func Refused(all ...*bridge.Bridge) rest.Refused { return refused{slices.Clone(a
 
 type refused struct{ all bridges }
 
-func (q refused) Counts() (counts []rest.RefusedCount) {
+func (q refused) Counts() (counts []apitypes.RefusedCount) {
 	for _, b := range q.all {
 		s := b.Status()
-		counts = append(counts, rest.RefusedCount{Name: s.Name, Messages: s.Refused, Bytes: s.RefusedBytes, Discarded: s.TotalDiscarded})
+		counts = append(counts, apitypes.RefusedCount{Name: s.Name, Messages: s.Refused, Bytes: s.RefusedBytes, Discarded: s.TotalDiscarded})
 	}
 	return counts
 }

@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // UserFile lets the API list, add and delete the users of a password file, which was opened from path.
@@ -26,7 +26,7 @@ type userFile struct {
 var tagSeed = maphash.MakeSeed()
 
 // List returns the users.
-func (u *userFile) List() ([]rest.User, error) {
+func (u *userFile) List() ([]apitypes.User, error) {
 	entries, err := passwd.List(u.path)
 	if err != nil {
 		return nil, err
@@ -35,10 +35,10 @@ func (u *userFile) List() ([]rest.User, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []rest.User
+	var all []apitypes.User
 	for _, e := range entries {
 		tag := fmt.Sprintf(`"%x"`, maphash.String(tagSeed, hashes[e.Username]))
-		all = append(all, rest.User{Username: e.Username, Hash: string(e.Kind), ReadOnly: e.ReadOnly, ETag: tag})
+		all = append(all, apitypes.User{Username: e.Username, Hash: string(e.Kind), ReadOnly: e.ReadOnly, ETag: tag})
 	}
 	return all, nil
 }
@@ -47,8 +47,6 @@ func (u *userFile) List() ([]rest.User, error) {
 func (u *userFile) Set(username, password string) (replaced bool, err error) {
 	return u.set(username, password, false)
 }
-
-var _ restext.ReadOnlySetter = (*userFile)(nil)
 
 // SetReadOnly is like Set, and also prohibits the user from publishing.
 func (u *userFile) SetReadOnly(username, password string) (replaced bool, err error) {

@@ -48,7 +48,6 @@ type Stats struct {
 	MemoryBytes int64 `json:"memory_bytes"`
 	Goroutines  int64 `json:"goroutines"`
 	Panics      int64 `json:"panics"`
-
 }
 
 // Deliveries accounts for all deliveries. When the broker is idle, matched + restored = completed +
@@ -95,4 +94,45 @@ type Listener struct {
 	Address  string `json:"address"`
 
 	CertificateExpires time.Time `json:"certificate_expires,omitzero" doc:"The earliest expiry time of the listener's certificates. Omitted without TLS."`
+}
+
+// Reloaded is the result of reloading the configuration.
+type Reloaded struct {
+	Changed           []string `json:"changed" nullable:"false" doc:"Settings whose new values have been applied."`
+	WaitingForRestart []string `json:"waiting_for_restart" nullable:"false" doc:"Settings whose new values take effect after a restart."`
+	Outdated          []string `json:"outdated,omitempty" nullable:"false" doc:"Files of a cluster node that were not committed, because the cluster has a later version."`
+	Kept              []string `json:"kept,omitempty" nullable:"false" doc:"Run-time changes that a new configuration file lacks, and that stay in effect as stored changes."`
+	Warnings          []string `json:"warnings,omitempty" nullable:"false" doc:"Why the change may not have the intended effect, or may lock clients out."`
+}
+
+// Successor describes the server that runs after a restart or upgrade.
+type Successor struct {
+	Version string `json:"version"`
+}
+
+// StoreState is the state of the store. Counters start when the server is created.
+type StoreState struct {
+	Engine  string `json:"engine" doc:"The storage engine. none means that nothing is persisted."`
+	Up      bool   `json:"up" doc:"Whether the store accepts writes."`
+	Full    bool   `json:"full" doc:"Whether the store is full and refuses writes that need more space."`
+	Synced  bool   `json:"synced" doc:"Whether committed data survives a crash of the host."`
+	Trouble string `json:"trouble,omitzero" doc:"Why the store is down."`
+
+	Commits      uint64 `json:"commits" doc:"Writes to the storage engine. Each contains one or more transactions."`
+	Transactions uint64 `json:"transactions"`
+	WrittenBytes uint64 `json:"written_bytes"`
+	Refused      uint64 `json:"refused" doc:"Transactions refused for lack of space."`
+	Failed       uint64 `json:"failed" doc:"Transactions that failed."`
+	Reopens      uint64 `json:"reopens" doc:"The number of times the engine was reopened after a failure."`
+	Corruptions  uint64 `json:"corruptions" doc:"Records that could not be read."`
+	PendingBytes int64  `json:"pending_bytes" doc:"Bytes waiting to be written to the engine."`
+	DiskBytes    int64  `json:"disk_bytes"`
+	MemoryBytes  int64  `json:"memory_bytes" doc:"Memory used by the engine's caches and write buffers."`
+
+	MaximumBytes   int64  `json:"maximum_bytes,omitzero" doc:"The limit for disk_bytes. Omitted if there is no limit."`
+	DiskFreeBytes  *int64 `json:"disk_free_bytes,omitempty" doc:"Free space on the disk that holds the data directory. Omitted if unknown."`
+	DiskTotalBytes int64  `json:"disk_total_bytes,omitzero" doc:"The size of the disk that holds the data directory."`
+	QueueBytes     int64  `json:"queue_bytes,omitzero" doc:"The approximate part of disk_bytes that holds the queues of sessions, bridges and rules. It lags behind recent writes and deletions. Omitted if zero, and with engines other than pebble."`
+	HistoryBytes   int64  `json:"history_bytes" doc:"The size of all message histories, before compression."`
+	BackupBytes    int64  `json:"backup_bytes" doc:"The size of the backups in the backup directory, which may be on another disk. It is not part of disk_bytes."`
 }

@@ -7,3 +7,11 @@ type UserConversion struct {
 	Notes     []string `json:"notes,omitempty"`
 	DryRun    bool     `json:"dry_run"`
 }
+
+// User is an entry of the password file.
+type User struct {
+	Username string `json:"username"`
+	Hash     string `json:"hash" doc:"How the password is hashed." example:"argon2id"`
+	ReadOnly bool   `json:"read_only,omitempty" doc:"Whether the user is prohibited from publishing."`
+	ETag     string `json:"etag,omitempty" doc:"The value to send in If-Match when changing the user, including the quotes. It changes when the password changes and when the broker restarts."`
+}

@@ -39,7 +39,7 @@ type layer struct {
 // Sets of layers.
 const (
 	core     = " mqtt foundations protocol"
-	library  = " management adapters hooks gateways listeners" + core
+	library  = " management apitypes adapters hooks gateways listeners" + core
 	base     = " base config" + library
 	services = " replication operations imports identity integration" + base
 )
@@ -57,14 +57,14 @@ var layers = []layer{
 	{"identity", "~/identity/...", "identity" + base},
 	{"integration", "~/integration/...", "integration" + base},
 	{"base", "~/base/...", base},
-	{"config", "~/config/...", "config" + core},
+	{"config", "~/config/...", "config apitypes" + core},
 
 	{"loadgen", "bench/loadgen", "foundations protocol"},
 	{"tests", "test/... bench/... mqtttest mqtt/tests/* mqtt/internal/testkit hooks/*/*test hooks/*/*/*test", "tests loadgen" + library},
 
-	{"foundations", "rest/apitypes", ""}, // the settings describe their forms with these types
-	{"adapters", "rest/adapt/...", "adapters management hooks" + core},
-	{"management", "rest/... metrics dashboard/... docs", "management" + core},
+	{"apitypes", "rest/apitypes", ""},
+	{"adapters", "rest/adapt/...", "adapters management apitypes hooks" + core},
+	{"management", "rest/... metrics dashboard/... docs", "management apitypes" + core},
 	{"hooks", "hooks/...", "hooks listeners" + core}, // see also hookMayImport
 	{"gateways", "listeners/quic listeners/coap", core},
 	{"listeners", "listeners/...", "foundations"},

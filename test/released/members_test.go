@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/crash"
 	"github.com/linnetmq/linnet/test/program"
 )
@@ -49,7 +49,7 @@ func checkMemberWithQueue(t *testing.T, program, dir string) {
 	}
 	var got []string
 	for line := range strings.Lines(export) {
-		var msg rest.MessageView
+		var msg apitypes.MessageView
 		if err := json.Unmarshal([]byte(line), &msg); err != nil || msg.Payload == nil {
 			t.Fatalf("the export has the line %q: %v", line, err)
 		}

@@ -20,7 +20,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/internal/errinfo"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -31,26 +31,26 @@ type Rule struct {
 	Silence time.Duration
 	// Outputs returns what the rule's targets get for a message that has passed, if anything,
 	// and the error of a target that gets nothing; if nil, only the payload is shown.
-	Outputs func(m *bridge.Message) ([]rest.RuleOutput, error)
+	Outputs func(m *bridge.Message) ([]apitypes.RuleOutput, error)
 }
 
 // State returns how the rule is doing in its hook, without its targets.
-func (r *Rule) State(h *rules.Hook) rest.Rule {
+func (r *Rule) State(h *rules.Hook) apitypes.Rule {
 	decided, sent, o := h.Stats(), h.Status(), h.Options()
-	one := rest.Rule{
+	one := apitypes.Rule{
 		Name: r.Name, Filters: slices.Concat([]string{}, r.Filters), Events: o.Events, When: o.When, Value: o.Value, Split: o.Split,
-		Silence: int64(r.Silence.Seconds()), To: []rest.RuleTarget{},
+		Silence: int64(r.Silence.Seconds()), To: []apitypes.RuleTarget{},
 		Window: int64(o.Window.Seconds()), Every: int64(o.Every.Seconds()), Per: o.Per, Watch: o.Watch, Observers: o.Observers,
 		Matched: decided.Matched, Passed: decided.Passed, Failed: decided.Failed, Limited: decided.Limited, Keys: decided.Keys,
 		Forwarded: sent.Forwarded, Waiting: sent.Waiting, WaitingMaximum: o.Queue.MaximumMessages, Oldest: sent.Oldest, Dropped: sent.TotalDropped,
-		Connected: sent.Connected, Paused: sent.Paused, Refusing: sent.Refusing, LastError: sent.LastError, LastErrorAt: sent.LastErrorAt, Recent: []rest.RuleOutcome{},
+		Connected: sent.Connected, Paused: sent.Paused, Refusing: sent.Refusing, LastError: sent.LastError, LastErrorAt: sent.LastErrorAt, Recent: []apitypes.RuleOutcome{},
 	}
 	one.Looped = Looped(sent.Looped)
 	if f := decided.Failure; f != nil {
 		one.Failure, one.FailureAt = f.Topic+": "+f.Err.Error(), f.At
 	}
 	for _, f := range h.Failures() {
-		one.Failures = append(one.Failures, rest.RuleFailure{Error: f.Err.Error(), Count: f.Count, At: f.At, Message: shown(f.Message)})
+		one.Failures = append(one.Failures, apitypes.RuleFailure{Error: f.Err.Error(), Count: f.Count, At: f.At, Message: shown(f.Message)})
 	}
 	for _, e := range h.Recent() {
 		one.Recent = append(one.Recent, r.outcome(&e))
@@ -59,16 +59,16 @@ func (r *Rule) State(h *rules.Hook) rest.Rule {
 }
 
 // Looped converts the topics on which a rule or bridge has stopped a loop.
-func Looped(recent []bridge.LoopedTopic) (all []rest.LoopedTopic) {
+func Looped(recent []bridge.LoopedTopic) (all []apitypes.LoopedTopic) {
 	for _, topic := range recent {
-		all = append(all, rest.LoopedTopic(topic))
+		all = append(all, apitypes.LoopedTopic(topic))
 	}
 	return all
 }
 
 // Try feeds messages to a trial of the rule, then advances time. others says whether a message
 // that the rule does not get has an outcome.
-func (r *Rule) Try(t *rules.Trial, messages []*bridge.Message, others bool) (all []rest.RuleOutcome) {
+func (r *Rule) Try(t *rules.Trial, messages []*bridge.Message, others bool) (all []apitypes.RuleOutcome) {
 	add := func(examples []rules.Example) {
 		for i := range examples {
 			all = append(all, r.outcome(&examples[i]))
@@ -80,7 +80,7 @@ func (r *Rule) Try(t *rules.Trial, messages []*bridge.Message, others bool) (all
 			add(t.Ask(m))
 		} else if others {
 			why := "the rule's filters are " + strings.Join(r.Filters, ", ")
-			all = append(all, rest.RuleOutcome{Rule: r.Name, Message: shown(m), Result: "other_topic", Why: why, Makes: []rest.RuleOutput{}})
+			all = append(all, apitypes.RuleOutcome{Rule: r.Name, Message: shown(m), Result: "other_topic", Why: why, Makes: []apitypes.RuleOutput{}})
 		}
 	}
 	add(t.Finish())
@@ -88,10 +88,10 @@ func (r *Rule) Try(t *rules.Trial, messages []*bridge.Message, others bool) (all
 }
 
 // outcome says what the rule has made of a message.
-func (r *Rule) outcome(e *rules.Example) rest.RuleOutcome {
-	o := rest.RuleOutcome{Rule: r.Name, Message: shown(&e.Message), Later: e.Later, Result: "stays", Makes: []rest.RuleOutput{}}
+func (r *Rule) outcome(e *rules.Example) apitypes.RuleOutcome {
+	o := apitypes.RuleOutcome{Rule: r.Name, Message: shown(&e.Message), Later: e.Later, Result: "stays", Makes: []apitypes.RuleOutput{}}
 	for _, s := range e.Steps {
-		step := rest.RuleStep{Key: s.Option, Expression: s.Expression, Depth: s.Depth, Value: s.Value}
+		step := apitypes.RuleStep{Key: s.Option, Expression: s.Expression, Depth: s.Depth, Value: s.Value}
 		if e, ok := errors.AsType[errinfo.Setting](s.Err); ok {
 			_, step.Error = e.Setting()
 		} else if s.Err != nil {
@@ -104,7 +104,7 @@ func (r *Rule) outcome(e *rules.Example) rest.RuleOutcome {
 		o.Result = "passes"
 		made := e.Message
 		if made.Payload = payload; r.Outputs == nil {
-			o.Makes = append(o.Makes, rest.RuleOutput{Payload: Readable(payload)})
+			o.Makes = append(o.Makes, apitypes.RuleOutput{Payload: Readable(payload)})
 			continue
 		}
 		outputs, err := r.Outputs(&made)
@@ -128,7 +128,7 @@ const mostShown = 100
 
 // Message returns a message that a user has written. If it has no time, the given time is used.
 // Only its payload_base64 can be invalid.
-func Message(w *rest.RuleMessage, at time.Time) (m *bridge.Message, err error) {
+func Message(w *apitypes.RuleMessage, at time.Time) (m *bridge.Message, err error) {
 	if !w.At.IsZero() {
 		at = w.At.Local()
 	}
@@ -157,15 +157,15 @@ func Readable(payload []byte) string {
 	return string(payload)
 }
 
-func shown(m *bridge.Message) rest.RuleMessage {
-	out := rest.RuleMessage{
+func shown(m *bridge.Message) apitypes.RuleMessage {
+	out := apitypes.RuleMessage{
 		Topic: m.Topic, Payload: strings.ToValidUTF8(string(m.Payload), "\ufffd"), ContentType: m.Properties.ContentType, ClientID: m.ClientID, Username: m.Username,
 		QoS: m.QoS, Retain: m.Retain, At: m.At,
 	}
 	if user := m.Properties.User[:min(len(m.Properties.User), mostShown)]; len(user) > 0 {
-		out.User = new([]rest.RuleProperty)
+		out.User = new([]apitypes.RuleProperty)
 		for _, p := range user {
-			*out.User = append(*out.User, rest.RuleProperty(p))
+			*out.User = append(*out.User, apitypes.RuleProperty(p))
 		}
 	}
 	if !utf8.Valid(m.Payload) {

@@ -34,7 +34,7 @@ type Options struct {
 	WriteText func(w http.ResponseWriter, status int, text string)
 }
 
-// The scopes that are passed to Options.Handle. They are values of rest.Scope.
+// The scopes that are passed to Options.Handle. They are values of apitypes.Scope.
 const (
 	scopeInspect = "inspect"
 	scopeRead    = "read"

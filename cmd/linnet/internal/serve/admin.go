@@ -24,7 +24,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
 	"github.com/linnetmq/linnet/dashboard"
 	"github.com/linnetmq/linnet/internal/loopback"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/metrics"
 	"github.com/linnetmq/linnet/rest"
@@ -133,7 +132,7 @@ func (in *instance) startAdmin() (*admin, error) {
 		Audit:     slog.New(slog.NewJSONHandler(cli.PlainJSON(auditWriter{a.audit, log}), cli.LogOptions(slog.LevelInfo))),
 		AuditFile: filepath.Join(cfg.DataDir, datadir.AuditFile),
 	}
-	restext.Of(&options).Serving = a.serving
+	options.Serving = a.serving
 	for _, c := range in.running {
 		if c.manage != nil {
 			c.manage(&options)

@@ -14,7 +14,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // prepareAlarms is the component that raises alarms and sends notifications. It carries over those from before a restart.
@@ -81,7 +81,7 @@ func (p *process) watchLeader(cfg *config.Config, m *replica.Replica, log *slog.
 		return leader
 	}))
 	p.crashUnreported = false
-	return p.followerAlarms.Watch(func([]rest.Alarm) {})
+	return p.followerAlarms.Watch(func([]apitypes.Alarm) {})
 }
 
 // detectCrash finds out whether the previous process shut down cleanly. If this one fails to start, the next
@@ -111,10 +111,10 @@ func alarmChannels(cfg *config.Config) ([]alarms.Channel, error) {
 	return alarms.Channels(cfg, host)
 }
 
-// alarmsTopic carries the active alarms, as a JSON array of rest.Alarm.
+// alarmsTopic carries the active alarms, as a JSON array of apitypes.Alarm.
 const alarmsTopic = "$SYS/broker/alarms"
 
-func (b *broker) publishAlarms(active []rest.Alarm) {
+func (b *broker) publishAlarms(active []apitypes.Alarm) {
 	payload, err := json.Marshal(alarms.ForSubscribers(active))
 	if err == nil {
 		err = b.Publish(alarmsTopic, payload, true, 0)

@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // committed returns the cluster's configuration, or nil unless this is a data node.
@@ -28,19 +28,19 @@ func deferValidation(cfg *config.Config, err error) (*config.Config, error) {
 }
 
 // reloadCluster commits the leader's own files, and applies them. The caller holds mu.
-func (r *reloader) reloadCluster(loaded *config.Config) (rest.Reloaded, error) {
+func (r *reloader) reloadCluster(loaded *config.Config) (apitypes.Reloaded, error) {
 	p, err := r.process.committed().Reread(loaded, r.trigger == byOverride)
 	if err != nil {
-		return rest.Reloaded{}, err
+		return apitypes.Reloaded{}, err
 	}
 	return r.commit(loaded, p)
 }
 
 // commit commits and applies a proposal, with this node's own settings from cfg. The caller holds mu.
-func (r *reloader) commit(cfg *config.Config, p replica.Proposal) (rest.Reloaded, error) {
+func (r *reloader) commit(cfg *config.Config, p replica.Proposal) (apitypes.Reloaded, error) {
 	next, undo, err := r.process.committed().Commit(cfg, p)
 	if err != nil {
-		return rest.Reloaded{}, err
+		return apitypes.Reloaded{}, err
 	}
 	done, err := r.switchTo(next)
 	if err != nil {

@@ -6,8 +6,9 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/consumers"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -22,7 +23,7 @@ func prepareConsumers(p *plan) startFunc {
 	}
 	return func() (running, error) {
 		b.Tenants().Register(set.TenantResource(func(name string) error {
-			_, _, err := (&listFile{reloader: p.reload}).ChangeEntry(string(config.ConsumerList), restext.EntryChange{Name: name, Delete: true})
+			_, _, err := (&listFile{reloader: p.reload}).ChangeEntry(string(config.ConsumerList), rest.EntryChange{Name: name, Delete: true})
 			return err
 		}))
 		return running{
@@ -51,7 +52,7 @@ func consumerWarnings(server *mqtt.Server, current *config.Config, g *config.Con
 		}
 	}
 	if consumers.CannotOrderBacklog(server, g) {
-		all = append(all, restext.UnorderedBacklogWarning)
+		all = append(all, apitypes.UnorderedBacklogWarning)
 	}
 	return all
 }
@@ -64,10 +65,10 @@ func consumerChangeWarnings(old, g *config.ConsumerGroup) (all []string) {
 		all = append(all, fmt.Sprintf("The group keeps its queue, but its workers must now subscribe to $share/%s/%s.", g.Name, g.Filter))
 	}
 	if !topics.Covers(g.Filter, old.Filter) {
-		all = append(all, restext.NarrowerFilterWarning)
+		all = append(all, apitypes.NarrowerFilterWarning)
 	}
 	if isLower(g.MaximumAge, old.MaximumAge) || (isLower(g.MaximumBytes, old.MaximumBytes) && g.Policy == "drop_oldest") {
-		all = append(all, restext.LowerRetentionWarning)
+		all = append(all, apitypes.LowerRetentionWarning)
 	}
 	return all
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // trackedFiles are the password files and other access files of a single broker or of a cluster.
@@ -131,12 +131,12 @@ type loginMonitor struct {
 
 func (m *loginMonitor) use(cfg *config.Config) { m.settings.Store(new(cfg.OverriddenChanges())) }
 
-func (m *loginMonitor) alarms() []rest.Alarm {
+func (m *loginMonitor) alarms() []apitypes.Alarm {
 	ids := config.Drift{Overridden: slices.Concat(*m.settings.Load(), m.files.Overridden())}.RestoredLogins()
 	if len(ids) == 0 {
 		return nil
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "login_restored", Text: "a file has overridden a deletion or a password change, so a revoked login may work again: " + someOf(ids),
 		Help: "remove the login from the deployed file, or revoke it again; if the file is right, run linnet config reset --overridden",
 	}}

@@ -11,8 +11,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 var (
@@ -23,18 +23,18 @@ var (
 
 // changeSettings validates, saves and applies settings, whether or not the API accepts them. See config.SettingChanges
 // for the values.
-func (r *reloader) changeSettings(values map[string]string) (rest.Reloaded, error) {
+func (r *reloader) changeSettings(values map[string]string) (apitypes.Reloaded, error) {
 	return r.edit(func(*config.Config) ([]config.StoredChange, error) {
 		edits, err := config.SettingChanges(values)
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", restext.ErrBadEntry, err)
+			return nil, fmt.Errorf("%w: %w", rest.ErrBadEntry, err)
 		}
 		return edits, nil
 	})
 }
 
 // edit is change for the settings or accounts that derive returns for the configuration in effect.
-func (r *reloader) edit(derive func(*config.Config) ([]config.StoredChange, error)) (done rest.Reloaded, err error) {
+func (r *reloader) edit(derive func(*config.Config) ([]config.StoredChange, error)) (done apitypes.Reloaded, err error) {
 	return r.change(func(inFile bool) (*draft, error) {
 		edits, err := derive(r.current)
 		if err != nil {
@@ -43,7 +43,7 @@ func (r *reloader) edit(derive func(*config.Config) ([]config.StoredChange, erro
 		d := &draft{edits: edits}
 		r.setsLevel = slices.ContainsFunc(edits, func(s config.StoredChange) bool { return s.Key == config.LogLevelSetting })
 		if d.next, err = edited(r.current, edits...); err != nil {
-			return nil, fmt.Errorf("%w: %w", restext.ErrBadEntry, err)
+			return nil, fmt.Errorf("%w: %w", rest.ErrBadEntry, err)
 		}
 		if inFile {
 			d.rewrite = func(loaded *config.Config) ([]byte, error) {
@@ -59,7 +59,7 @@ func (r *reloader) edit(derive func(*config.Config) ([]config.StoredChange, erro
 
 // change is the path of every run-time change: derive a valid draft, prepare the components concerned, save it, and commit
 // them. It is saved in the configuration file if possible, and stored otherwise. After an error nothing has changed.
-func (r *reloader) change(derive func(inFile bool) (*draft, error)) (done rest.Reloaded, err error) {
+func (r *reloader) change(derive func(inFile bool) (*draft, error)) (done apitypes.Reloaded, err error) {
 	defer r.lock(byChange)()
 	if !r.current.RuntimeChanges {
 		return done, errChangesOff
@@ -100,7 +100,7 @@ func (r *reloader) ownsFile(cfg *config.Config) bool {
 }
 
 // saveInFile applies a draft, and saves it in the configuration file. The caller holds mu.
-func (r *reloader) saveInFile(d *draft) (done rest.Reloaded, err error) {
+func (r *reloader) saveInFile(d *draft) (done apitypes.Reloaded, err error) {
 	loaded, err := r.loadUnchanged()
 	if err != nil {
 		return done, err
@@ -176,7 +176,7 @@ func pendingEdits(keys []string) error {
 
 // store saves and applies the stored changes of next, of which edits are the latest. It does not apply pending edits of
 // the file. The caller holds mu.
-func (r *reloader) store(next *config.Config, edits []config.StoredChange) (done rest.Reloaded, err error) {
+func (r *reloader) store(next *config.Config, edits []config.StoredChange) (done apitypes.Reloaded, err error) {
 	if len(storedIn(next, config.StateRejected)) > 0 { // the edits may have made them valid
 		if retried, err := next.WithStored(next.Stored(), checkLists); err == nil {
 			next = retried
@@ -219,7 +219,7 @@ func (r *reloader) checkSurvivesReload(changes config.StoredChanges, edits []con
 
 // resetStored discards the stored changes with the given IDs, or all, and returns their IDs. It works even if run-time
 // changes are turned off, since it only brings the broker closer to its file.
-func (r *reloader) resetStored(ids []string, asks configapi.Asks) (removed []string, done rest.Reloaded, err error) {
+func (r *reloader) resetStored(ids []string, asks configapi.Asks) (removed []string, done apitypes.Reloaded, err error) {
 	defer r.lock(byChange)()
 	lost, failed := revisions.DiscardLost(r.current.DataDir, ids)
 	remaining, removed, err := r.current.Stored().Without(ids...)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -42,7 +43,7 @@ listeners:
 	}
 	files, none, denies := with("acl_file: "+dir+"/acl, ledger_file: "+dir+"/ledger"), with(""), with("acl_file: "+dir+"/denies")
 	bound := with("client_ids: '%u'")
-	for _, ban := range []rest.Ban{{ClientID: "bad", Reason: "noise"}, {Network: "127.0.0.9", Reason: "noise"}} {
+	for _, ban := range []apitypes.Ban{{ClientID: "bad", Reason: "noise"}, {Network: "127.0.0.9", Reason: "noise"}} {
 		if err := files.access.Bans().Add(ban); err != nil {
 			t.Fatal(err)
 		}

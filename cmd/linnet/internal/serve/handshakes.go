@@ -14,10 +14,10 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/refusals"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/listeners/tlsconf"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest"
 )
 
 // handshakes holds the TLS session ticket keys and handshake metrics of the listeners.
@@ -26,7 +26,7 @@ type handshakes struct {
 
 	mu        sync.Mutex
 	listeners map[string]handshaker
-	observers []restext.HandshakeObserver
+	observers []rest.HandshakeObserver
 }
 
 type handshaker interface {
@@ -48,7 +48,7 @@ func (h *handshakes) ticketsOf(cfg *config.Config, l *config.Listener, log *slog
 }
 
 // onFailure adds an observer of failed handshakes.
-func (h *handshakes) onFailure(o restext.HandshakeObserver) {
+func (h *handshakes) onFailure(o rest.HandshakeObserver) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.observers = append(h.observers, o)

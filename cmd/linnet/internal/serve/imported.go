@@ -5,7 +5,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // logImportWarnings logs at startup which settings of another broker's file have no effect here. Important ones
@@ -28,7 +28,7 @@ func logImportWarnings(cfg *config.Config, log *logs, stderr io.Writer) {
 }
 
 // closedByImport returns an alarm if an import has left no listener that accepts clients.
-func closedByImport(cfg *config.Config) []rest.Alarm {
+func closedByImport(cfg *config.Config) []apitypes.Alarm {
 	if cfg.Imported == nil || len(cfg.Imported.Missing) == 0 {
 		return nil
 	}
@@ -39,7 +39,7 @@ func closedByImport(cfg *config.Config) []rest.Alarm {
 			return nil
 		}
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "file_invalid", Subject: "listeners", Critical: true, Text: "no client can connect, because the imported file restricts access in a way that Linnet does not support",
 		Help: "run linnet config check to see the settings and their replacements",
 	}}

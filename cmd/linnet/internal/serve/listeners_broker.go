@@ -11,11 +11,11 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/internal/errinfo"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // prepareListeners is the component that binds the listeners.
@@ -42,8 +42,8 @@ func prepareListeners(p *plan) startFunc {
 		b.endpoints.Keep(b.Listeners())
 		return running{
 			reload: b.reloadNewListeners, metrics: []prometheus.Collector{&b.handshakes},
-			alarms: []alarms.Source{func() []rest.Alarm { return closedByImport(b.listening.Load()) }},
-			manage: func(o *rest.Options) { restext.Of(o).OnFailedHandshake = b.handshakes.onFailure },
+			alarms: []alarms.Source{func() []apitypes.Alarm { return closedByImport(b.listening.Load()) }},
+			manage: func(o *rest.Options) { o.OnFailedHandshake = b.handshakes.onFailure },
 		}, b.certs.AddRevocations(b.Server)
 	}
 }

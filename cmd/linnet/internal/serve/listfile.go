@@ -10,9 +10,9 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // listFile changes rules, bridges and histories for the management API.
@@ -25,7 +25,7 @@ type listFile struct {
 
 // Manage adds the file to the API's options.
 func (f *listFile) Manage(o *rest.Options) {
-	o.RuleFile, restext.Of(o).Lists = f, f
+	o.RuleFile, o.Lists = f, f
 	f.bridgeTester().Manage(o)
 }
 
@@ -60,23 +60,23 @@ func (f *listFile) each(list config.List, cfg *config.Config, visit func(text *c
 }
 
 // Read implements rest.RuleFile.
-func (f *listFile) Read() rest.WrittenRules {
+func (f *listFile) Read() apitypes.WrittenRules {
 	cfg := f.reloader.config()
-	found := rest.WrittenRules{File: cfg.FileName, Rules: []rest.WrittenRule{}}
+	found := apitypes.WrittenRules{File: cfg.FileName, Rules: []apitypes.WrittenRule{}}
 	found.ReadOnly = errorText(f.each(config.RuleList, cfg, func(text *config.ListText, i int, source string) {
 		r := text.Entries()[i]
-		found.Rules = append(found.Rules, rest.WrittenRule{Name: r.Name, Enabled: r.Enabled, Text: r.Text, Source: source})
+		found.Rules = append(found.Rules, apitypes.WrittenRule{Name: r.Name, Enabled: r.Enabled, Text: r.Text, Source: source})
 	}))
 	return found
 }
 
-// ReadList implements restext.ListFile.
-func (f *listFile) ReadList(key string) restext.ConfigEntries {
+// ReadList implements rest.ListFile.
+func (f *listFile) ReadList(key string) apitypes.ConfigEntries {
 	cfg := f.reloader.config()
-	found := restext.ConfigEntries{File: cfg.FileName}
+	found := apitypes.ConfigEntries{File: cfg.FileName}
 	found.ReadOnly = errorText(f.each(config.List(key), cfg, func(text *config.ListText, i int, source string) {
 		masked, err := text.Masked(i)
-		found.Entries = append(found.Entries, restext.ConfigEntry{
+		found.Entries = append(found.Entries, apitypes.ConfigEntry{
 			Name: text.Entries()[i].Name, Text: masked, Source: source, Restricted: errorText(cmp.Or(err, text.CheckEditable(i))),
 		})
 	}))
@@ -91,13 +91,13 @@ func errorText(err error) string {
 }
 
 // Change implements rest.RuleFile.
-func (f *listFile) Change(c rest.RuleChange) (name string, err error) {
-	name, _, err = f.ChangeEntry(string(config.RuleList), restext.EntryChange(c))
+func (f *listFile) Change(c rest.EntryChange) (name string, err error) {
+	name, _, err = f.ChangeEntry(string(config.RuleList), rest.EntryChange(c))
 	return name, err
 }
 
-// ChangeEntry implements restext.ListFile.
-func (f *listFile) ChangeEntry(key string, c restext.EntryChange) (name string, discarded []string, err error) {
+// ChangeEntry implements rest.ListFile.
+func (f *listFile) ChangeEntry(key string, c rest.EntryChange) (name string, discarded []string, err error) {
 	var d *draft
 	_, err = f.reloader.change(func(inFile bool) (_ *draft, err error) {
 		d, err = f.draft(config.List(key), c, f.reloader.current, inFile)
@@ -110,7 +110,7 @@ func (f *listFile) ChangeEntry(key string, c restext.EntryChange) (name string, 
 }
 
 // draft validates a change of the list in the configuration file if that is allowed and possible, or else of the entry in effect.
-func (f *listFile) draft(list config.List, c restext.EntryChange, cfg *config.Config, inFile bool) (*draft, error) {
+func (f *listFile) draft(list config.List, c rest.EntryChange, cfg *config.Config, inFile bool) (*draft, error) {
 	if !inFile {
 		return storedDraft(list, c, cfg)
 	}
@@ -156,7 +156,7 @@ type draft struct {
 }
 
 // fileDraft changes the text of the file, and checks that the resulting list is valid.
-func fileDraft(list config.List, text *config.ListText, c restext.EntryChange, cfg *config.Config) (*draft, error) {
+func fileDraft(list config.List, text *config.ListText, c rest.EntryChange, cfg *config.Config) (*draft, error) {
 	d := &draft{text: text, index: len(text.Entries())}
 	if c.Name != "" {
 		if d.index = text.Index(c.Name); d.index < 0 {
@@ -172,7 +172,7 @@ func fileDraft(list config.List, text *config.ListText, c restext.EntryChange, c
 }
 
 // storedDraft changes an entry that is in effect, and checks the result.
-func storedDraft(list config.List, c restext.EntryChange, cfg *config.Config) (d *draft, err error) {
+func storedDraft(list config.List, c rest.EntryChange, cfg *config.Config) (d *draft, err error) {
 	d, old, names := new(draft), "", list.Names(cfg)
 	if i := slices.Index(names, c.Name); i >= 0 {
 		old = list.Effective(cfg)[i].Text
@@ -198,7 +198,7 @@ func storedDraft(list config.List, c restext.EntryChange, cfg *config.Config) (d
 }
 
 // change returns the change of an edited draft, without its text.
-func (d *draft) change(list config.List, c restext.EntryChange) config.StoredChange {
+func (d *draft) change(list config.List, c rest.EntryChange) config.StoredChange {
 	if c.Delete || d.name == c.Name {
 		return config.StoredChange{Key: string(list), Name: c.Name, Deleted: c.Delete}
 	}
@@ -209,12 +209,12 @@ func missingEntry(list config.List) error {
 	if list == config.RuleList {
 		return rest.ErrNoRule
 	}
-	return restext.ErrNoEntry
+	return rest.ErrNoEntry
 }
 
 // explain classifies an error from making or checking a change, which may be nil.
-func (d *draft) explain(list config.List, c restext.EntryChange, err error) error {
-	invalid := restext.ErrBadEntry
+func (d *draft) explain(list config.List, c rest.EntryChange, err error) error {
+	invalid := rest.ErrBadEntry
 	if list == config.RuleList {
 		invalid = rest.ErrBadRule
 	}
@@ -229,7 +229,7 @@ func (d *draft) explain(list config.List, c restext.EntryChange, err error) erro
 	return fmt.Errorf("%w: %w", invalid, err)
 }
 
-func (d *draft) edit(c restext.EntryChange) (err error) {
+func (d *draft) edit(c rest.EntryChange) (err error) {
 	if c.Delete {
 		d.text, err = d.text.Remove(d.index)
 		return err
@@ -259,6 +259,6 @@ func checkLists(cfg *config.Config) error {
 }
 
 var (
-	_ rest.RuleFile    = (*listFile)(nil)
-	_ restext.ListFile = (*listFile)(nil)
+	_ rest.RuleFile = (*listFile)(nil)
+	_ rest.ListFile = (*listFile)(nil)
 )

@@ -48,13 +48,13 @@ func TestRulesAreSavedAndInForce(t *testing.T) {
 	f, b, name := ruleFileOf(t)
 	before, _ := os.Stat(name)
 	for _, tt := range []struct {
-		change  rest.RuleChange
+		change  rest.EntryChange
 		running string
 	}{
-		{rest.RuleChange{Text: coldRule, Enabled: new(false)}, "hot"},
-		{rest.RuleChange{Name: "cold", Enabled: new(true)}, "hot cold"},
-		{rest.RuleChange{Name: "cold", Text: strings.Replace(coldRule, "cold", "mild", 1)}, "hot mild"},
-		{rest.RuleChange{Name: "mild", Delete: true}, "hot"},
+		{rest.EntryChange{Text: coldRule, Enabled: new(false)}, "hot"},
+		{rest.EntryChange{Name: "cold", Enabled: new(true)}, "hot cold"},
+		{rest.EntryChange{Name: "cold", Text: strings.Replace(coldRule, "cold", "mild", 1)}, "hot mild"},
+		{rest.EntryChange{Name: "mild", Delete: true}, "hot"},
 	} {
 		_, err := f.Change(tt.change)
 		var running []string
@@ -101,7 +101,7 @@ func TestRulesThatAreNotSaved(t *testing.T) {
 				tt.text = coldRule
 			}
 			before, _ := os.ReadFile(name)
-			if _, err := f.Change(rest.RuleChange{Text: tt.text}); err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, rest.ErrBadRule) != tt.bad {
+			if _, err := f.Change(rest.EntryChange{Text: tt.text}); err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, rest.ErrBadRule) != tt.bad {
 				t.Errorf("the error is %v", err)
 			}
 			if after, _ := os.ReadFile(name); string(after) != string(before) || len(b.rules.List()) != 1 {

@@ -7,12 +7,13 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
 )
 
-// TestEntry implements restext.ListFile. It also works if run-time changes are turned off.
-func (f *listFile) TestEntry(ctx context.Context, key string, c restext.EntryChange, connect bool) (result restext.ConfigEntryTest, err error) {
+// TestEntry implements rest.ListFile. It also works if run-time changes are turned off.
+func (f *listFile) TestEntry(ctx context.Context, key string, c rest.EntryChange, connect bool) (result apitypes.ConfigEntryTest, err error) {
 	current, list := f.reloader.config(), config.List(key)
 	d, err := f.unsaved(list, c, current)
 	if err != nil {
@@ -49,7 +50,7 @@ func (f *listFile) TestEntry(ctx context.Context, key string, c restext.EntryCha
 }
 
 // unsaved validates a change without saving it.
-func (f *listFile) unsaved(list config.List, c restext.EntryChange, current *config.Config) (*draft, error) {
+func (f *listFile) unsaved(list config.List, c rest.EntryChange, current *config.Config) (*draft, error) {
 	text, _, _ := f.fileText(list, current)
 	return f.draft(list, c, current, text != nil && (c.Name != "" || text.Matches(current)))
 }
@@ -60,7 +61,7 @@ func (f *listFile) bridgeTester() bridges.Tester {
 	return bridges.Tester{
 		Bridges: f.bridges, Rules: f.rules,
 		MaySend: func() error { return f.checkWritable(f.reloader.config()) },
-		Draft: func(c restext.EntryChange) (config.Bridge, error) {
+		Draft: func(c rest.EntryChange) (config.Bridge, error) {
 			d, err := f.unsaved(config.BridgeList, c, f.reloader.config())
 			if err != nil {
 				return config.Bridge{}, err
@@ -83,7 +84,7 @@ func historyWarnings(current, next []config.MessageHistory, i int) (all []string
 	}
 	for _, old := range current {
 		if old.Name == h.Name && (isLower(h.Age, old.Age) || isLower(h.Bytes, old.Bytes) || isLower(h.Messages, old.Messages)) {
-			all = append(all, restext.LowerRetentionWarning)
+			all = append(all, apitypes.LowerRetentionWarning)
 		}
 	}
 	return all

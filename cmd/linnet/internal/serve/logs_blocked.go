@@ -14,7 +14,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/logfile"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // This file handles outputs that are slow or blocked. Log lines are queued, and audit records make their requests wait.
@@ -46,15 +46,15 @@ func (l *logs) afterQueued(f func(*logfile.File) error) error {
 	return nil
 }
 
-func (l *logs) alarms() (all []rest.Alarm) {
+func (l *logs) alarms() (all []apitypes.Alarm) {
 	if l.toStderr.IsSlow() || l.toFile.IsSlow() {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "log_slow", Subject: "log", Text: "the log's output is slow, blocked or failing, so lines are delayed and may be dropped",
 			Help: "check the disk of log.file, or the program that reads the broker's standard error",
 		})
 	}
 	if l.audit.IsSlow() {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "log_slow", Subject: "audit.log", Text: "writes to the audit log are slow or blocked, so changes and dashboard logins wait",
 			Help: "check the disk of the data directory",
 		})

@@ -34,7 +34,7 @@ func (f *listFile) deploy(text string) error {
 	return errors.Join(os.WriteFile(f.reloader.config().FileName, []byte(text), 0o600), f.reloader.Reload())
 }
 
-func (f *listFile) changeRule(c rest.RuleChange) error { _, err := f.Change(c); return err }
+func (f *listFile) changeRule(c rest.EntryChange) error { _, err := f.Change(c); return err }
 
 // Package revisions searches the sequences of events. This test has the parts that need a broker.
 func TestRedeployingAWritableFileKeepsChanges(t *testing.T) {
@@ -43,11 +43,11 @@ func TestRedeployingAWritableFileKeepsChanges(t *testing.T) {
 	f := (&deployment{"l.yaml", deployed, 0o600, nil}).start(t)
 	_, ofLimit := f.reloader.changeSettings(map[string]string{"limits.maximum_clients": "7"})
 	mustSucceed(t, ofLimit,
-		f.changeRule(rest.RuleChange{Name: "a", Text: "{name: d, filters: [a], to: [{publish: x}]}"}),
-		f.changeRule(rest.RuleChange{Name: "d", Text: "{name: e, filters: [a], to: [{publish: x}]}"}),
-		f.changeRule(rest.RuleChange{Name: "b", Enabled: new(false)}),
-		f.changeRule(rest.RuleChange{Name: "c", Delete: true}),
-		f.changeRule(rest.RuleChange{Text: coldRule}))
+		f.changeRule(rest.EntryChange{Name: "a", Text: "{name: d, filters: [a], to: [{publish: x}]}"}),
+		f.changeRule(rest.EntryChange{Name: "d", Text: "{name: e, filters: [a], to: [{publish: x}]}"}),
+		f.changeRule(rest.EntryChange{Name: "b", Enabled: new(false)}),
+		f.changeRule(rest.EntryChange{Name: "c", Delete: true}),
+		f.changeRule(rest.EntryChange{Text: coldRule}))
 	changed := f.reloader.config()
 	for _, text := range []string{deployed, deployed + "# a comment\n"} {
 		mustSucceed(t, f.deploy(text))
@@ -69,11 +69,11 @@ func TestRepeatedDeploymentsKeepTheOrderOfRules(t *testing.T) {
 	f := (&deployment{"l.yaml", deployedRules + deployedBridge, 0o600, nil}).start(t)
 	adopted := strings.Replace(deployedRules, "name: a", "name: d", 1) + deployedBridge
 	mustSucceed(t,
-		f.changeRule(rest.RuleChange{Name: "a", Text: rule("d")}),
+		f.changeRule(rest.EntryChange{Name: "a", Text: rule("d")}),
 		f.deploy(adopted),
-		f.changeRule(rest.RuleChange{Name: "d", Text: rule("e")}),
-		f.changeRule(rest.RuleChange{Text: rule("f")}),
-		f.changeRule(rest.RuleChange{Text: rule("a")}),
+		f.changeRule(rest.EntryChange{Name: "d", Text: rule("e")}),
+		f.changeRule(rest.EntryChange{Text: rule("f")}),
+		f.changeRule(rest.EntryChange{Text: rule("a")}),
 		f.deploy(adopted))
 	if got := config.RuleList.Names(f.reloader.config()); !slices.Equal(got, []string{"e", "b", "c", "f", "a"}) {
 		t.Errorf("the rules are %v", got)
@@ -95,7 +95,7 @@ func TestReloadNamesTheChangesThatItKeeps(t *testing.T) {
 func TestDeploymentNeverStoresAnExpandedValue(t *testing.T) {
 	t.Parallel()
 	f := (&deployment{"l.yaml", deployedBridge, 0o600, nil}).start(t)
-	mustSucceed(t, f.changeRule(rest.RuleChange{Text: "{name: r, filters: [a], to: [{publish: plain}]}"}))
+	mustSucceed(t, f.changeRule(rest.EntryChange{Text: "{name: r, filters: [a], to: [{publish: plain}]}"}))
 	edited := strings.Replace(string(f.reloader.config().Text()), "plain", `!env "~/expanded"`, 1)
 	mustSucceed(t, f.deploy(edited))
 	if err := f.deploy(deployedBridge); err == nil || !strings.Contains(err.Error(), "rules/r, which cannot be stored") {
@@ -110,7 +110,7 @@ func TestDeploymentNeverStoresAnExpandedValue(t *testing.T) {
 func TestChangeThatADeploymentInvalidatesCanBeReset(t *testing.T) {
 	t.Parallel()
 	f := (&deployment{"l.yaml", deployedBridge, 0o600, nil}).start(t)
-	mustSucceed(t, f.changeRule(rest.RuleChange{Text: "{name: r, filters: [a], to: [{bridge: web}]}"}))
+	mustSucceed(t, f.changeRule(rest.EntryChange{Text: "{name: r, filters: [a], to: [{bridge: web}]}"}))
 	if err := f.deploy("# no bridges\n"); err == nil || !strings.Contains(err.Error(), "config reset rules/r") {
 		t.Fatalf("the reload returns %v", err)
 	}
@@ -134,7 +134,7 @@ func TestFailedChangeRestoresTheFile(t *testing.T) {
 			}
 			return change{try: func() error { return failure }}, nil
 		}}
-		err := f.changeRule(rest.RuleChange{Text: coldRule})
+		err := f.changeRule(rest.EntryChange{Text: coldRule})
 		if text, _ := before.ReadFile(); !errors.Is(err, failure) || string(text) != fileWithRule || f.reloader.config() != before {
 			t.Errorf("%s: %v; the file has:\n%s", step, err, text)
 		}

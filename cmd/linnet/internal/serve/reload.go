@@ -15,9 +15,9 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // reloader applies configuration changes to a running broker.
@@ -48,7 +48,7 @@ const (
 	byChange   trigger = iota // a run-time change, which prepares only the components concerned
 	byProposal                // the files of a cluster node
 	byReload                  // an operator's request
-	byOverride                // the same, but see restext.WithOverride
+	byOverride                // the same, but see rest.WithOverride
 )
 
 // lock begins a change of the configuration.
@@ -129,7 +129,7 @@ func (r *reloader) Reload() error {
 	return err
 }
 
-func (r *reloader) reload(why trigger) (rest.Reloaded, error) {
+func (r *reloader) reload(why trigger) (apitypes.Reloaded, error) {
 	defer r.lock(why)()
 	stored := r.current.Stored()
 	done, err := r.reloadLocked()
@@ -146,7 +146,7 @@ func (r *reloader) reload(why trigger) (rest.Reloaded, error) {
 	return done, nil
 }
 
-func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
+func (r *reloader) reloadLocked() (done apitypes.Reloaded, err error) {
 	next, err := r.loadNext()
 	if err == nil && removesAny(next, r.current) { // perhaps the file is being written
 		<-time.After(rereadDelay)
@@ -166,7 +166,7 @@ func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 
 // switchTo applies the settings of next that need no restart. save runs first, once all components are prepared. The
 // caller holds mu.
-func (r *reloader) switchTo(next *config.Config, save ...reloadFunc) (done rest.Reloaded, err error) {
+func (r *reloader) switchTo(next *config.Config, save ...reloadFunc) (done apitypes.Reloaded, err error) {
 	if err := r.current.CheckStoredStayActive(next); err != nil {
 		return done, err
 	}
@@ -179,7 +179,7 @@ func (r *reloader) switchTo(next *config.Config, save ...reloadFunc) (done rest.
 	if err != nil {
 		return done, err
 	}
-	done = rest.Reloaded{Changed: []string{}, WaitingForRestart: []string{}}
+	done = apitypes.Reloaded{Changed: []string{}, WaitingForRestart: []string{}}
 	for _, c := range config.Changes(r.replaced(), next) {
 		if c.Live {
 			done.Changed = append(done.Changed, c.Key)
@@ -193,12 +193,12 @@ func (r *reloader) switchTo(next *config.Config, save ...reloadFunc) (done rest.
 	next.Keep(r.current)
 	if len(done.WaitingForRestart) > 0 && len(done.Changed) > 0 {
 		if err := next.Clone().Validate(); err != nil {
-			return rest.Reloaded{}, fmt.Errorf("some changes depend on %s; apply them with linnet reload --restart: %w", strings.Join(done.WaitingForRestart, ", "), err)
+			return apitypes.Reloaded{}, fmt.Errorf("some changes depend on %s; apply them with linnet reload --restart: %w", strings.Join(done.WaitingForRestart, ", "), err)
 		}
 	}
 	r.changed = done.Changed
 	if done.Warnings, err = r.apply(next, save); err != nil {
-		return rest.Reloaded{}, err
+		return apitypes.Reloaded{}, err
 	}
 	if done.Warnings != nil {
 		r.logs.Warn("a change of the configuration may not work as intended", "warnings", done.Warnings)
@@ -318,8 +318,8 @@ func (r *reloader) clusterAPI() rest.Cluster {
 func (r *reloader) Manage(o *rest.Options) {
 	o.Config = func() any { return r.config().Values() }
 	o.Cluster = r.clusterAPI()
-	o.Reload = func(ctx context.Context) (rest.Reloaded, error) {
-		if restext.Overrides(ctx) {
+	o.Reload = func(ctx context.Context) (apitypes.Reloaded, error) {
+		if rest.Overrides(ctx) {
 			return r.reload(byOverride)
 		}
 		return r.reload(byReload)

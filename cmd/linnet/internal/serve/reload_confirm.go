@@ -5,11 +5,11 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // editAsking is like edit, but fails instead of having the effects in asks.
-func (r *reloader) editAsking(asks configapi.Asks, derive func(*config.Config) ([]config.StoredChange, error)) (rest.Reloaded, error) {
+func (r *reloader) editAsking(asks configapi.Asks, derive func(*config.Config) ([]config.StoredChange, error)) (apitypes.Reloaded, error) {
 	return r.edit(func(cfg *config.Config) ([]config.StoredChange, error) {
 		r.asks = asks // edit holds mu
 		return derive(cfg)

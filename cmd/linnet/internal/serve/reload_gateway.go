@@ -8,8 +8,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // gatewayReloader applies configuration changes to a follower or an edge node. Its methods return a request if the node
@@ -25,7 +25,7 @@ type gatewayReloader struct {
 }
 
 // reload reads the node's files. The node restarts in place by itself, so only the leader can postpone a setting.
-func (g *gatewayReloader) reload(ctx context.Context) (done rest.Reloaded, request *restartRequest, err error) {
+func (g *gatewayReloader) reload(ctx context.Context) (done apitypes.Reloaded, request *restartRequest, err error) {
 	g.service.check(g.service.reloading())
 	next, done, err := g.loadAndPropose(ctx, true)
 	if err == nil {
@@ -53,7 +53,7 @@ func changedKeys(from, to *config.Config) []string {
 }
 
 // loadAndPropose returns the next configuration. On a follower, the cluster has then committed its part.
-func (g *gatewayReloader) loadAndPropose(ctx context.Context, isReload bool) (next *config.Config, done rest.Reloaded, err error) {
+func (g *gatewayReloader) loadAndPropose(ctx context.Context, isReload bool) (next *config.Config, done apitypes.Reloaded, err error) {
 	var p replica.Proposal
 	var waiting []string
 	c := g.committed()
@@ -76,7 +76,7 @@ func (g *gatewayReloader) loadAndPropose(ctx context.Context, isReload bool) (ne
 	case g.resets:
 		p, err = c.ResetProposal(next)
 	case c.Exists():
-		p, err = c.Reread(next, restext.Overrides(ctx))
+		p, err = c.Reread(next, rest.Overrides(ctx))
 	default:
 		err = couldLead(next, c != nil)
 	}
@@ -95,7 +95,7 @@ func (g *gatewayReloader) loadAndPropose(ctx context.Context, isReload bool) (ne
 		return nil, done, err
 	}
 	changed := slices.DeleteFunc(withFiles(changedKeys(g.config, next), p), func(key string) bool { return slices.Contains(waiting, key) })
-	return next, rest.Reloaded{Changed: changed, WaitingForRestart: append([]string{}, waiting...), Outdated: p.Outdated}, nil
+	return next, apitypes.Reloaded{Changed: changed, WaitingForRestart: append([]string{}, waiting...), Outdated: p.Outdated}, nil
 }
 
 func (g *gatewayReloader) switchTo(next *config.Config) (*restartRequest, error) {
@@ -121,12 +121,12 @@ func (g *gatewayReloader) listenWith(cfg *config.Config) error {
 // answer handles a reload request of the management API.
 func (g *gatewayReloader) answer(ctx context.Context, r replica.ReloadRequest) *restartRequest {
 	if r.Compared != nil {
-		r.Reply(rest.Reloaded{}, g.compare(r.Compared))
+		r.Reply(apitypes.Reloaded{}, g.compare(r.Compared))
 		return nil
 	}
 	g.resets = r.Reset
 	defer func() { g.resets = false }()
-	done, next, err := g.reload(restext.WithOverride(ctx, r.Override))
+	done, next, err := g.reload(rest.WithOverride(ctx, r.Override))
 	if r.Reply(done, err); next != nil {
 		<-time.After(restartDelay)
 	}

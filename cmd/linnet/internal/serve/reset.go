@@ -10,14 +10,14 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 var errResetNeedsDataNode = errors.New("this node does not have the cluster's configuration; run the command on a data node")
 
 // resetToFiles gives the broker the configuration of a new one with the deployed files. Like resetStored, it works even if
 // run-time changes are turned off.
-func (r *reloader) resetToFiles(context.Context) (done rest.Reloaded, err error) {
+func (r *reloader) resetToFiles(context.Context) (done apitypes.Reloaded, err error) {
 	defer r.lock(byOverride)()
 	onDisk, deployed, err := loadDeployed(r.load, r.current)
 	if err != nil {
@@ -38,15 +38,15 @@ func (r *reloader) resetToFiles(context.Context) (done rest.Reloaded, err error)
 	return done, nil
 }
 
-func (r *reloader) resetCluster(c *replica.Configuration, deployed *config.Config) (rest.Reloaded, error) {
+func (r *reloader) resetCluster(c *replica.Configuration, deployed *config.Config) (apitypes.Reloaded, error) {
 	p, err := c.ResetProposal(deployed)
 	if err != nil {
-		return rest.Reloaded{}, err
+		return apitypes.Reloaded{}, err
 	}
 	return r.commit(deployed, p)
 }
 
-func (r *reloader) resetSingle(files *revisions.AccessFiles, onDisk, deployed *config.Config) (done rest.Reloaded, err error) {
+func (r *reloader) resetSingle(files *revisions.AccessFiles, onDisk, deployed *config.Config) (done apitypes.Reloaded, err error) {
 	next, err := withStored(deployed, nil)
 	if err != nil {
 		return done, fmt.Errorf("the deployed configuration is not valid on its own: %w", err)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest"
 )
 
 // gatewayRestart is a request of the management API to restart or upgrade a follower or an edge node.
@@ -20,7 +20,7 @@ type gatewayRestart struct {
 // that the node can become the leader meanwhile.
 func (g *gatewayReloader) acceptRestarts(setControl func(*replica.Control)) (_ <-chan gatewayRestart, stop func()) {
 	requests, stopped := make(chan gatewayRestart), make(chan struct{})
-	node := restext.DescribeProcess(cli.Release(), time.Now())
+	node := rest.DescribeProcess(cli.Release(), time.Now())
 	node.RestartFailed = g.cause == failedRestart
 	setControl(&replica.Control{Node: node, Restart: func(ctx context.Context, isUpgrade bool) (version string, err error) {
 		r := gatewayRestart{restart, make(chan error)}

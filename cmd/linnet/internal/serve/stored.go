@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // changeStore holds the run-time changes that are not in the configuration file.
@@ -195,12 +195,12 @@ func (m *storedMonitor) reload(next *config.Config) (change, error) {
 	return change{commit: neverFails(func() { m.current.Store(next) })}, nil
 }
 
-func (m *storedMonitor) alarms() []rest.Alarm {
+func (m *storedMonitor) alarms() []apitypes.Alarm {
 	ids := storedIn(m.current.Load(), config.StateRejected)
 	if len(ids) == 0 {
 		return nil
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "stored_change_rejected", Text: "stored changes are not valid with the configuration file and are not in effect: " + strings.Join(ids, ", "),
 		Help: "run linnet config changes to see why; fix the file and reload it, or discard them with linnet config reset",
 	}}

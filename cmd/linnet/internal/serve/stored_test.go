@@ -11,7 +11,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/imports/migrate"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -65,7 +64,7 @@ func TestEveryInstallationSavesChanges(t *testing.T) {
 			t.Parallel()
 			f := tt.start(t)
 			before := f.Read()
-			_, ofRule := f.Change(rest.RuleChange{Text: coldRule})
+			_, ofRule := f.Change(rest.EntryChange{Text: coldRule})
 			_, ofLimit := f.reloader.changeSettings(map[string]string{"limits.maximum_clients": "7"})
 			restarted, err := f.reloader.load()
 			if err := errors.Join(ofRule, ofLimit, err); err != nil || before.ReadOnly != "" {
@@ -111,7 +110,7 @@ func TestFailedChangeIsNotStored(t *testing.T) {
 			if tt.first != nil {
 				tt.first(f.reloader)
 			}
-			if _, err := f.Change(rest.RuleChange{Text: tt.text}); err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, rest.ErrBadRule) != (tt.first == nil) {
+			if _, err := f.Change(rest.EntryChange{Text: tt.text}); err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, rest.ErrBadRule) != (tt.first == nil) {
 				t.Errorf("the error is %v", err)
 			}
 			if saved, err := f.reloader.changes.Load(); err != nil || len(saved) > 0 || len(f.reloader.config().Rules) != 1 {
@@ -129,7 +128,7 @@ func TestStoredBridgeKeepsTheGuards(t *testing.T) {
 		t.Fatalf("%+v", entry)
 	}
 	draft := func(old, text string) (*draft, error) {
-		return storedDraft(config.BridgeList, restext.EntryChange{Name: "b", Text: strings.Replace(entry.Text, old, text, 1)}, f.reloader.config())
+		return storedDraft(config.BridgeList, rest.EntryChange{Name: "b", Text: strings.Replace(entry.Text, old, text, 1)}, f.reloader.config())
 	}
 	if d, err := draft("[a]", "[b]"); err != nil || !strings.Contains(d.edits[0].Text, "s3cret") {
 		t.Errorf("the same target has lost its secret: %v", err)
@@ -155,7 +154,7 @@ func TestInvalidFileBlocksOnlyReloads(t *testing.T) {
 		text := "tables: [{name: t, file: " + config.Quote(table) + "}]\naccess: {acl_file: " + config.Quote(acl) + "}\n" + fileWithRule
 		f := (&deployment{"l.yaml", text, mode, nil}).start(t)
 		write("id,a\n1,\"2\n", "topik a\n")
-		_, ofRule := f.Change(rest.RuleChange{Text: coldRule})
+		_, ofRule := f.Change(rest.EntryChange{Text: coldRule})
 		_, ofLimit := f.reloader.changeSettings(map[string]string{"limits.maximum_clients": "7"})
 		if ofReload := f.reloader.Reload(); ofRule != nil || ofLimit != nil || ofReload == nil {
 			t.Errorf("mode %o: a rule: %v; a limit: %v; a reload: %v", mode, ofRule, ofLimit, ofReload)

@@ -32,6 +32,7 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/testcert"
 )
 
@@ -113,7 +114,7 @@ func (p *platform) start() {
 	p.check(rules.Start(apply))
 	api := rest.Options{Server: p.server, Logger: log, Secret: platformSecret, Keys: keys}
 	for _, name := range platformTenants {
-		api.Accounts = append(api.Accounts, rest.Account{Name: name, Password: "password", Scopes: []rest.Scope{rest.ScopeRead}, Tenant: name})
+		api.Accounts = append(api.Accounts, rest.Account{Name: name, Password: "password", Scopes: []apitypes.Scope{apitypes.ScopeRead}, Tenant: name})
 	}
 	p.access.Manage(&api)
 	p.api, err = rest.New(api)

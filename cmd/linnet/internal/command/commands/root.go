@@ -26,7 +26,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/imports/migrate"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/serve"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Main runs the program with the arguments after its name and returns its exit
@@ -137,7 +137,7 @@ func isCompletion(arg string) bool {
 func isHelp(arg string) bool { return arg == "-h" || arg == "--help" || arg == "-help" }
 
 // tryRules reports what the rules of a configuration file do with messages.
-func tryRules(file, name string, messages func(filters []string) ([]rest.RuleMessage, error)) ([]rest.RuleOutcome, error) {
+func tryRules(file, name string, messages func(filters []string) ([]apitypes.RuleMessage, error)) ([]apitypes.RuleOutcome, error) {
 	cfg, err := migrate.Load(file, config.ServiceEnvironment(file))
 	if err == nil && cfg.Validate() != nil { // a rule may use a stored bridge
 		cfg, err = serve.Effective(cfg)

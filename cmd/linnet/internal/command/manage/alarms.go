@@ -16,7 +16,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func newAlarms(std cli.Streams) *cobra.Command {
@@ -109,7 +109,7 @@ func callMute(ctx context.Context, api *apiClient, method string, args []string,
 	return api.call(ctx, method, "/alarms/"+url.PathEscape(args[0])+"/mute", url.Values{"subject": args[1:]}, body, nil)
 }
 
-func alarmCells(a *rest.Alarm) []string {
+func alarmCells(a *apitypes.Alarm) []string {
 	name := a.Name
 	if a.Critical {
 		name += " (critical)"
@@ -131,7 +131,7 @@ func joinSentences(text, help string) string {
 	return strings.TrimSuffix(text, ".") + ". " + help
 }
 
-func pastAlarmCells(a *rest.Alarm) []string {
+func pastAlarmCells(a *apitypes.Alarm) []string {
 	text := a.Text
 	if a.EndReason != "" {
 		text += " (" + a.EndReason + ")"

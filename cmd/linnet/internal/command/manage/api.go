@@ -23,10 +23,10 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Timeouts for a query, other than a stream, and for an action, which may be a reload or a copy of a large
@@ -201,7 +201,7 @@ type apiClient struct {
 	unresolved        *apiFlags // not nil while dataDir has no URL; see resolve
 
 	warnings []string // about the changes so far
-	confirms bool     // requests have restext.ConfirmHeader
+	confirms bool     // requests have apitypes.ConfirmHeader
 
 }
 
@@ -210,7 +210,7 @@ type apiError struct {
 	status int
 	text   string
 	detail string // text without the errors of single parameters
-	code   string // see restext.CodeHeader
+	code   string // see apitypes.CodeHeader
 }
 
 // Error returns the API's message.
@@ -293,7 +293,7 @@ func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.V
 	r.Header = header
 	r.Header.Set("User-Agent", "linnet/"+cli.Release())
 	if c.confirms {
-		r.Header.Set(restext.ConfirmHeader, restext.ConfirmLockouts)
+		r.Header.Set(apitypes.ConfirmHeader, apitypes.ConfirmLockouts)
 	}
 	if c.key != "" {
 		r.Header.Set("Authorization", "Bearer "+c.key)
@@ -304,7 +304,7 @@ func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.V
 	if err != nil {
 		return nil, c.unreachable(err)
 	}
-	if warnings := restext.WarningsIn(resp.Header); warnings != nil {
+	if warnings := apitypes.WarningsIn(resp.Header); warnings != nil {
 		c.warnings = append(c.warnings, warnings...)
 	}
 	if resp.StatusCode < http.StatusMultipleChoices {
@@ -337,9 +337,9 @@ func errorFrom(resp *http.Response) error {
 			p.Detail = "the management API rejected the credentials; check --api-key and --data"
 		}
 	case http.StatusUnprocessableEntity:
-		return cli.WrongUsage(&apiError{resp.StatusCode, p.Detail, detail, resp.Header.Get(restext.CodeHeader)})
+		return cli.WrongUsage(&apiError{resp.StatusCode, p.Detail, detail, resp.Header.Get(apitypes.CodeHeader)})
 	}
-	return &apiError{resp.StatusCode, p.Detail, detail, resp.Header.Get(restext.CodeHeader)}
+	return &apiError{resp.StatusCode, p.Detail, detail, resp.Header.Get(apitypes.CodeHeader)}
 }
 
 func isNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }

@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/backups"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func newBackup(std cli.Streams) *cobra.Command {
@@ -34,7 +34,7 @@ func newBackup(std cli.Streams) *cobra.Command {
 			if strings.ContainsAny(in.Name, `/\`) {
 				return cli.Usagef("backup: %s is a path; pass a name, and the broker creates that directory under %q in its data directory, or use --output to write a file", in.Name, datadir.BackupDir)
 			}
-			var created rest.Backup
+			var created apitypes.Backup
 			progress := std.StartProgress("backing up the store")
 			err := api.call(ctx, http.MethodPost, "/backup", nil, in, &created)
 			if progress.Stop(); err != nil {
@@ -52,13 +52,13 @@ func newBackup(std cli.Streams) *cobra.Command {
 }
 
 // describeBackup returns the zero value if the backup cannot be listed.
-func describeBackup(ctx context.Context, api *apiClient, name string) rest.BackupInfo {
-	var list struct{ Backups []rest.BackupInfo }
+func describeBackup(ctx context.Context, api *apiClient, name string) apitypes.BackupInfo {
+	var list struct{ Backups []apitypes.BackupInfo }
 	_ = api.call(ctx, http.MethodGet, "/backups", nil, nil, &list) // the result is only used for a notice
 	for _, b := range list.Backups {
 		if b.Name == name {
 			return b
 		}
 	}
-	return rest.BackupInfo{}
+	return apitypes.BackupInfo{}
 }

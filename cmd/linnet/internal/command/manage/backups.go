@@ -19,7 +19,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/backups"
 	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/internal/wholefile"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func newBackups(std cli.Streams) *cobra.Command {
@@ -27,7 +27,7 @@ func newBackups(std cli.Streams) *cobra.Command {
 	cmd := apiCommand("backups", "List, download and delete backups",
 		`List the backups of a running broker, newest first. "linnet backup" creates one.`, f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			return printList(ctx, api, "/backups", newTable(std.Out, f.json, "NAME", "CREATED", "SIZE", "RECORDS", "DAMAGED", "CONTENTS").ifEmpty(std.Err, "no backups; create one with linnet backup"), func(b *rest.BackupInfo) []string {
+			return printList(ctx, api, "/backups", newTable(std.Out, f.json, "NAME", "CREATED", "SIZE", "RECORDS", "DAMAGED", "CONTENTS").ifEmpty(std.Err, "no backups; create one with linnet backup"), func(b *apitypes.BackupInfo) []string {
 				contents := "store"
 				if b.Archive {
 					contents = "whole broker"

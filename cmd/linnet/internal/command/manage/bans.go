@@ -11,7 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func newBans(std cli.Streams) *cobra.Command {
@@ -29,7 +29,7 @@ func newListBans(std cli.Streams, use, short string) *cobra.Command {
 		})
 }
 
-func banCells(b *rest.Ban) []string {
+func banCells(b *apitypes.Ban) []string {
 	until, by := "-", "operator"
 	if !b.Until.IsZero() {
 		until = b.Until.UTC().Format(time.RFC3339)
@@ -73,7 +73,7 @@ func newAddBan() *cobra.Command {
 			if err := f.check("bans add"); err != nil {
 				return err
 			}
-			in := rest.Ban{ClientID: f.client, Username: f.username, Network: f.network, Tenant: f.tenant, Reason: reason}
+			in := apitypes.Ban{ClientID: f.client, Username: f.username, Network: f.network, Tenant: f.tenant, Reason: reason}
 			if duration > 0 {
 				in.Until = time.Now().Add(duration).UTC().Truncate(time.Second)
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func newBridges(std cli.Streams) *cobra.Command {
@@ -51,14 +51,14 @@ func newListBridges(std cli.Streams, use, short string) *cobra.Command {
 		})
 }
 
-type bridgeList struct{ Bridges, Webhooks []rest.Bridge }
+type bridgeList struct{ Bridges, Webhooks []apitypes.Bridge }
 
 func (c *apiClient) bridges(ctx context.Context) (list bridgeList, err error) {
 	err = c.call(ctx, http.MethodGet, "/bridges", nil, nil, &list)
 	return list, err
 }
 
-func bridgeState(b *rest.Bridge) string {
+func bridgeState(b *apitypes.Bridge) string {
 	state := "not connected"
 	if b.Connected {
 		state = "connected"
@@ -75,7 +75,7 @@ func bridgeState(b *rest.Bridge) string {
 	return state
 }
 
-func bridgeCells(b *rest.Bridge) []string {
+func bridgeCells(b *apitypes.Bridge) []string {
 	state, lastError, dropped := bridgeState(b), "", int64(0)
 	if b.LastError != "" {
 		lastError = ago(&b.LastErrorAt) + " ago: " + b.LastError
@@ -123,7 +123,7 @@ func newTryBridge(std cli.Streams) *cobra.Command {
 		"Connect to a bridge's target now. If the target is unreachable, print the reason\n"+
 			"and exit with status 1.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			var attempt rest.BridgeAttempt
+			var attempt apitypes.BridgeAttempt
 			if err := api.call(ctx, http.MethodPost, bridgePath(args[0], "try"), nil, nil, &attempt); err != nil {
 				return err
 			}

@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestBridgeStates(t *testing.T) {
 	t.Parallel()
-	for want, b := range map[string]*rest.Bridge{"not connected": {}, "connected": {Connected: true}, "degraded": {Degraded: true}} {
+	for want, b := range map[string]*apitypes.Bridge{"not connected": {}, "connected": {Connected: true}, "degraded": {Degraded: true}} {
 		if got := bridgeCells(b); !slices.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -9,9 +9,8 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // warnAboutQueues names the queues that a deleted or renamed bridge or rule has left, including those of a rule's targets.
@@ -41,7 +40,7 @@ func (c entryCommands) offerToDiscardQueue(ctx context.Context, api *apiClient, 
 	if i < 0 {
 		return nil
 	}
-	var tested restext.ConfigEntryTest // nothing is discarded for a bridge that is invalid or exists
+	var tested apitypes.ConfigEntryTest // nothing is discarded for a bridge that is invalid or exists
 	if err := api.call(ctx, http.MethodPost, c.route()+"/test", nil, map[string]any{"text": text, "validate_only": true}, &tested); err != nil {
 		return err
 	}
@@ -55,12 +54,12 @@ func (c entryCommands) offerToDiscardQueue(ctx context.Context, api *apiClient, 
 
 // warnAboutRules names the rules that are paused with a bridge.
 func (c *apiClient) warnAboutRules(ctx context.Context, bridge string) {
-	var list struct{ Rules []rest.Rule }
+	var list struct{ Rules []apitypes.Rule }
 	if c.call(ctx, http.MethodGet, "/rules", nil, nil, &list) != nil {
 		return // the bridge is paused regardless
 	}
 	for i := range list.Rules {
-		if r := &list.Rules[i]; slices.ContainsFunc(r.To, func(t rest.RuleTarget) bool { return t.Bridge == bridge }) {
+		if r := &list.Rules[i]; slices.ContainsFunc(r.To, func(t apitypes.RuleTarget) bool { return t.Bridge == bridge }) {
 			c.warnings = append(c.warnings, fmt.Sprintf("rule %s also stops sending to %s", r.Name, bridge))
 		}
 	}

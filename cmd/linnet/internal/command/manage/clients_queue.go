@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -80,7 +79,7 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 			if err != nil || f.json {
 				return err
 			}
-			var bridges []rest.Bridge
+			var bridges []apitypes.Bridge
 			if result.InBridges > 0 {
 				list, _ := api.bridges(ctx) // a tenant may not list them
 				bridges = list.Bridges
@@ -93,7 +92,7 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-func describePurge(r apitypes.PurgeResult, withSent bool, bridges []rest.Bridge) string {
+func describePurge(r apitypes.PurgeResult, withSent bool, bridges []apitypes.Bridge) string {
 	text := fmt.Sprintf("%s removed, %d already sent\n", plural(r.Removed, "message"), r.Sent)
 	if withSent {
 		text = fmt.Sprintf("%s removed, of which %d may have arrived\n", plural(r.Removed+r.MayHaveArrived, "message"), r.MayHaveArrived)

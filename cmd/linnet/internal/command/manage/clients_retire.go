@@ -14,7 +14,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -105,7 +104,7 @@ func (f *retireFlags) retire(ctx context.Context, api *apiClient, std cli.Stream
 // apply adds the ban first, so that the device cannot start a new session.
 func (f *retireFlags) apply(ctx context.Context, api *apiClient, id string, r *apitypes.Retirement) error {
 	if f.ban {
-		if err := api.call(ctx, http.MethodPost, "/bans", nil, rest.Ban{ClientID: id, Reason: "retired"}, nil); err != nil {
+		if err := api.call(ctx, http.MethodPost, "/bans", nil, apitypes.Ban{ClientID: id, Reason: "retired"}, nil); err != nil {
 			return err
 		}
 	}

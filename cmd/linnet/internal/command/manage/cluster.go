@@ -22,7 +22,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/internal/retry"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -85,10 +84,10 @@ const (
 
 // awaitCluster polls the cluster until it is safe to restart a node, or the time is up. Brokers that are being restarted
 // may not answer in the meantime. One good state is not enough, since the leader may not have noticed yet that a node is gone.
-func awaitCluster(ctx context.Context, f *apiFlags, api *apiClient, wait time.Duration) (raw json.RawMessage, s rest.ClusterState, safe bool, err error) {
-	var first *rest.ClusterState // of an unbroken series of good states
+func awaitCluster(ctx context.Context, f *apiFlags, api *apiClient, wait time.Duration) (raw json.RawMessage, s apitypes.ClusterState, safe bool, err error) {
+	var first *apitypes.ClusterState // of an unbroken series of good states
 	for end := time.Now().Add(wait); ; {
-		raw, s = nil, rest.ClusterState{}
+		raw, s = nil, apitypes.ClusterState{}
 		if err = f.refresh(api).call(ctx, http.MethodGet, "/cluster", nil, nil, &raw); err == nil {
 			err = json.Unmarshal(raw, &s)
 		}
@@ -110,30 +109,30 @@ func awaitCluster(ctx context.Context, f *apiFlags, api *apiClient, wait time.Du
 }
 
 // allRespondedSince reports whether every node of the cluster has responded between two states.
-func allRespondedSince(before, now *rest.ClusterState) bool {
-	return !slices.ContainsFunc(now.Machines, func(m rest.ClusterMachine) bool {
-		return m.State != "outside" && slices.ContainsFunc(before.Machines, func(b rest.ClusterMachine) bool { return b.Address == m.Address && b.Heard.Equal(m.Heard) })
+func allRespondedSince(before, now *apitypes.ClusterState) bool {
+	return !slices.ContainsFunc(now.Machines, func(m apitypes.ClusterMachine) bool {
+		return m.State != "outside" && slices.ContainsFunc(before.Machines, func(b apitypes.ClusterMachine) bool { return b.Address == m.Address && b.Heard.Equal(m.Heard) })
 	})
 }
 
 // isHealthy reports whether nothing is wrong.
-func isHealthy(s *rest.ClusterState) bool {
-	return len(s.Problems) == 0 && !slices.ContainsFunc(s.Machines, func(m rest.ClusterMachine) bool { return len(m.Problems) > 0 }) &&
-		!slices.ContainsFunc(s.Edges, func(e rest.ClusterEdge) bool { return len(e.Problems) > 0 })
+func isHealthy(s *apitypes.ClusterState) bool {
+	return len(s.Problems) == 0 && !slices.ContainsFunc(s.Machines, func(m apitypes.ClusterMachine) bool { return len(m.Problems) > 0 }) &&
+		!slices.ContainsFunc(s.Edges, func(e apitypes.ClusterEdge) bool { return len(e.Problems) > 0 })
 }
 
 // allParticipate reports whether all nodes of the cluster are participating, so that any one may be
 // restarted. During a rolling restart their releases and settings may differ, and some may list a node that
 // was removed.
-func allParticipate(s *rest.ClusterState) bool {
+func allParticipate(s *apitypes.ClusterState) bool {
 	return len(s.Problems) == 0 && len(s.RestartBlockers) == 0 &&
-		!slices.ContainsFunc(s.Machines, func(m rest.ClusterMachine) bool { return m.State == "joining" || m.State == "silent" })
+		!slices.ContainsFunc(s.Machines, func(m apitypes.ClusterMachine) bool { return m.State == "joining" || m.State == "silent" })
 }
 
 // nodeStates has the standard terms for the states that the API names differently.
 var nodeStates = map[string]string{"leads": "leader", "follows": "follower", "silent": "unreachable"}
 
-func showCluster(std cli.Streams, s *rest.ClusterState) error {
+func showCluster(std cli.Streams, s *apitypes.ClusterState) error {
 	if !s.Clustered {
 		return std.Print("this broker is not part of a cluster\n")
 	}
@@ -174,7 +173,7 @@ func showCluster(std cli.Streams, s *rest.ClusterState) error {
 	return nil
 }
 
-func showEdges(std cli.Streams, edges []rest.ClusterEdge) error {
+func showEdges(std cli.Streams, edges []apitypes.ClusterEdge) error {
 	if len(edges) == 0 {
 		return nil
 	}
@@ -193,7 +192,7 @@ func showEdges(std cli.Streams, edges []rest.ClusterEdge) error {
 }
 
 // loadCells formats a node's load, which is nil if it is unknown.
-func loadCells(l *rest.ClusterLoad) (clients, cpu, memory string) {
+func loadCells(l *apitypes.ClusterLoad) (clients, cpu, memory string) {
 	if l == nil {
 		return "-", "-", "-"
 	}
@@ -207,7 +206,7 @@ func newClusterRevoke(std cli.Streams) *cobra.Command {
 			"now on. Their clients must reconnect to other nodes. \"linnet cluster status\"\n"+
 			"shows the name of each node's certificate, and the revoked names.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			var s rest.ClusterState
+			var s apitypes.ClusterState
 			if err := api.call(ctx, http.MethodGet, "/cluster", nil, nil, &s); err != nil {
 				return err
 			}
@@ -225,7 +224,7 @@ func newClusterRevoke(std cli.Streams) *cobra.Command {
 }
 
 // planRevocation returns the request's method and what to print after it, or an error if the name is invalid.
-func planRevocation(s *rest.ClusterState, name string, undo bool) (method, result string, err error) {
+func planRevocation(s *apitypes.ClusterState, name string, undo bool) (method, result string, err error) {
 	switch {
 	case name == "":
 		return "", "", cli.Usagef("specify the name of a certificate")
@@ -292,7 +291,7 @@ func newClusterTransfer(std cli.Streams) *cobra.Command {
 				query.Set("machine", args[0])
 			}
 			var before apitypes.Node
-			var next rest.ClusterSuccessor
+			var next apitypes.ClusterSuccessor
 			err := api.call(ctx, http.MethodGet, "/node", nil, nil, &before)
 			if err == nil {
 				err = api.call(ctx, http.MethodPost, "/cluster/transfer", query, nil, &next)
@@ -304,7 +303,7 @@ func newClusterTransfer(std cli.Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var s rest.ClusterState
+			var s apitypes.ClusterState
 			if err := f.refresh(api).call(ctx, http.MethodGet, "/cluster", nil, nil, &s); err != nil {
 				return err
 			}

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestClusterTable(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	err := showCluster(cli.Streams{Out: &out}, &rest.ClusterState{Clustered: true, Machines: []rest.ClusterMachine{
+	err := showCluster(cli.Streams{Out: &out}, &apitypes.ClusterState{Clustered: true, Machines: []apitypes.ClusterMachine{
 		{Address: "a:1", State: "leads", Release: "1.0", Heard: time.Now(), Free: 1 << 30},
 		{Address: "b:1", State: "joining", Release: "1.0", Heard: time.Now(), Behind: 7},
 		{Address: "c:1", State: "silent", Release: "1.0"},
@@ -32,29 +32,33 @@ func TestClusterTable(t *testing.T) {
 func TestClusterHealth(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
-		change      func(s *rest.ClusterState, b *rest.ClusterMachine)
+		change      func(s *apitypes.ClusterState, b *apitypes.ClusterMachine)
 		well, whole bool
 	}{
-		"nothing wrong":   {func(*rest.ClusterState, *rest.ClusterMachine) {}, true, true},
-		"another release": {func(_ *rest.ClusterState, b *rest.ClusterMachine) { b.Problems = []string{"it runs release 2"} }, false, true},
-		"joining":         {func(_ *rest.ClusterState, b *rest.ClusterMachine) { b.State, b.Problems = "joining", []string{"wait"} }, false, false},
-		"silent": {func(_ *rest.ClusterState, b *rest.ClusterMachine) {
+		"nothing wrong":   {func(*apitypes.ClusterState, *apitypes.ClusterMachine) {}, true, true},
+		"another release": {func(_ *apitypes.ClusterState, b *apitypes.ClusterMachine) { b.Problems = []string{"it runs release 2"} }, false, true},
+		"joining": {func(_ *apitypes.ClusterState, b *apitypes.ClusterMachine) {
+			b.State, b.Problems = "joining", []string{"wait"}
+		}, false, false},
+		"silent": {func(_ *apitypes.ClusterState, b *apitypes.ClusterMachine) {
 			b.State, b.Problems = "silent", []string{"start it"}
 		}, false, false},
-		"removed": {func(_ *rest.ClusterState, b *rest.ClusterMachine) {
+		"removed": {func(_ *apitypes.ClusterState, b *apitypes.ClusterMachine) {
 			b.State, b.Problems = "outside", []string{"remove it"}
 		}, false, true},
-		"an edge node's problem": {func(s *rest.ClusterState, _ *rest.ClusterMachine) {
-			s.Edges = []rest.ClusterEdge{{Problems: []string{"unknown listener"}}}
+		"an edge node's problem": {func(s *apitypes.ClusterState, _ *apitypes.ClusterMachine) {
+			s.Edges = []apitypes.ClusterEdge{{Problems: []string{"unknown listener"}}}
 		}, false, true},
-		"behind":          {func(s *rest.ClusterState, _ *rest.ClusterMachine) { s.RestartBlockers = []string{"b lacks entries"} }, true, false},
-		"nobody to spare": {func(s *rest.ClusterState, _ *rest.ClusterMachine) { s.Problems = []string{"if one more"} }, false, false},
-		"no cluster":      {func(s *rest.ClusterState, _ *rest.ClusterMachine) { *s = rest.ClusterState{} }, true, true},
+		"behind": {func(s *apitypes.ClusterState, _ *apitypes.ClusterMachine) {
+			s.RestartBlockers = []string{"b lacks entries"}
+		}, true, false},
+		"nobody to spare": {func(s *apitypes.ClusterState, _ *apitypes.ClusterMachine) { s.Problems = []string{"if one more"} }, false, false},
+		"no cluster":      {func(s *apitypes.ClusterState, _ *apitypes.ClusterMachine) { *s = apitypes.ClusterState{} }, true, true},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := rest.ClusterState{Clustered: true, Machines: []rest.ClusterMachine{{State: "leads"}, {State: "follows"}}}
+			s := apitypes.ClusterState{Clustered: true, Machines: []apitypes.ClusterMachine{{State: "leads"}, {State: "follows"}}}
 			tt.change(&s, &s.Machines[1])
 			if well, whole := isHealthy(&s), allParticipate(&s); well != tt.well || whole != tt.whole {
 				t.Errorf("well %v, whole %v; want %v, %v", well, whole, tt.well, tt.whole)
@@ -66,8 +70,8 @@ func TestClusterHealth(t *testing.T) {
 // A node that has just been stopped still looks healthy, but its last response does not advance.
 func TestWaitNeedsNewResponses(t *testing.T) {
 	t.Parallel()
-	state := func(a, b int64) *rest.ClusterState {
-		return &rest.ClusterState{Machines: []rest.ClusterMachine{{Address: "a", Heard: time.Unix(a, 0)}, {Address: "b", Heard: time.Unix(b, 0)}, {Address: "c", State: "outside"}}}
+	state := func(a, b int64) *apitypes.ClusterState {
+		return &apitypes.ClusterState{Machines: []apitypes.ClusterMachine{{Address: "a", Heard: time.Unix(a, 0)}, {Address: "b", Heard: time.Unix(b, 0)}, {Address: "c", State: "outside"}}}
 	}
 	if one, both := allRespondedSince(state(1, 1), state(2, 1)), allRespondedSince(state(1, 1), state(2, 2)); one || !both {
 		t.Errorf("with one new response: %t; with both: %t", one, both)

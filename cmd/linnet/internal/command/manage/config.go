@@ -12,7 +12,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -64,7 +63,7 @@ func newConfigSet(std cli.Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var done rest.Reloaded
+			var done apitypes.Reloaded
 			if err := api.callAsking(ctx, std, yes, http.MethodPatch, "/config/settings", map[string]any{"settings": values}, &done); err != nil {
 				return err
 			}

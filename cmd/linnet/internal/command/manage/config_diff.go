@@ -13,7 +13,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // ExitCodeUsage describes the flag --exit-code.
@@ -51,12 +51,12 @@ func exitCodeFor(d config.Drift, err error) error {
 
 // reloadResult is the JSON form of a reload or reset, with the list that remains afterward.
 type reloadResult struct {
-	rest.Reloaded
+	apitypes.Reloaded
 	*config.Drift // nil if it is unknown
 }
 
 // finishReload prints the result of a reload, and the list of differences.
-func (c *apiClient) finishReload(ctx context.Context, std cli.Streams, done *rest.Reloaded, asJSON, exitCode bool) error {
+func (c *apiClient) finishReload(ctx context.Context, std cli.Streams, done *apitypes.Reloaded, asJSON, exitCode bool) error {
 	if asJSON {
 		std.Err = io.Discard
 	} else if err := showReloaded(std, done); err != nil {
@@ -148,7 +148,7 @@ func (c *apiClient) resetToFiles(ctx context.Context, std cli.Streams, asJSON, y
 	if err := c.confirmReset(ctx, std, yes); err != nil {
 		return err
 	}
-	var done rest.Reloaded
+	var done apitypes.Reloaded
 	if err := c.call(ctx, http.MethodPost, differencesPath+"/reset", nil, nil, &done); err != nil {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // listRoutes are the API's paths for the lists of the configuration.
@@ -32,7 +32,7 @@ func parseEntryID(id string) (route, name string, err error) {
 
 // entryText returns the YAML of an entry, or "" if there is no such entry.
 func (c *apiClient) entryText(ctx context.Context, route, name string) (string, error) {
-	var list struct{ Rules, Entries []restext.ConfigEntry }
+	var list struct{ Rules, Entries []apitypes.ConfigEntry }
 	err := c.call(ctx, http.MethodGet, route, nil, nil, &list)
 	for _, e := range slices.Concat(list.Rules, list.Entries) {
 		if e.Name == name {
@@ -99,7 +99,7 @@ func newApplyEntry(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-func showSaved(std cli.Streams, api *apiClient, asJSON bool, list string, saved *restext.ConfigEntry) error {
+func showSaved(std cli.Streams, api *apiClient, asJSON bool, list string, saved *apitypes.ConfigEntry) error {
 	if r := config.ParseRule(saved.Text); config.List(list) == config.RuleList && r != nil {
 		if r.SharesQueue() {
 			api.warnings = append(api.warnings, config.SharedQueueAdvice)
@@ -115,7 +115,7 @@ func showSaved(std cli.Streams, api *apiClient, asJSON bool, list string, saved 
 }
 
 // apply adds an entry, or replaces the one with the same name.
-func (c entryCommands) apply(ctx context.Context, api *apiClient, text string, yes bool) (saved restext.ConfigEntry, err error) {
+func (c entryCommands) apply(ctx context.Context, api *apiClient, text string, yes bool) (saved apitypes.ConfigEntry, err error) {
 	replaces := ""
 	if name := config.EntryName(text); name != "" { // otherwise the broker explains what is wrong
 		old, err := api.entryText(ctx, c.route(), name)

@@ -16,7 +16,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/bytesize"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -58,14 +57,14 @@ func (c entryCommands) confirmDeclaration(ctx context.Context, api *apiClient, t
 	if _, interactive := c.std.Terminal(); !interactive {
 		return nil
 	}
-	var tested restext.ConfigEntryTest
+	var tested apitypes.ConfigEntryTest
 	if err := api.call(ctx, http.MethodPost, c.route()+"/test", nil, map[string]any{"text": text, "validate_only": true}, &tested); err != nil {
 		return err
 	}
-	if !slices.Contains(tested.Warnings, restext.UnorderedBacklogWarning) {
+	if !slices.Contains(tested.Warnings, apitypes.UnorderedBacklogWarning) {
 		return nil
 	}
-	if !c.std.Confirm(restext.UnorderedBacklogWarning + " Declare it anyway?") {
+	if !c.std.Confirm(apitypes.UnorderedBacklogWarning + " Declare it anyway?") {
 		return errors.New("the consumer group was not added")
 	}
 	return nil

@@ -14,8 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/restext"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // entryCommands creates the commands that show, add, change and delete the entries of a list in the configuration.
@@ -157,7 +156,7 @@ func (c entryCommands) editedText(ctx context.Context, api *apiClient, isNew boo
 const lowerRetentionUsage = "do not ask before a change that removes messages, such as a lower retention limit"
 
 // save replaces an entry, or adds one if replaces is empty. Unless yes is set, it asks before deleting messages.
-func (c entryCommands) save(ctx context.Context, api *apiClient, replaces, text string, yes bool) (saved restext.ConfigEntry, err error) {
+func (c entryCommands) save(ctx context.Context, api *apiClient, replaces, text string, yes bool) (saved apitypes.ConfigEntry, err error) {
 	body := map[string]string{"text": text}
 	if replaces == "" && c.list == config.ConsumerList && !yes {
 		if err := c.confirmDeclaration(ctx, api, text); err != nil {
@@ -190,12 +189,12 @@ func (c entryCommands) hasRetention() bool {
 
 // confirmRetention asks for confirmation if text lowers a retention limit.
 func (c entryCommands) confirmRetention(ctx context.Context, api *apiClient, name, text string) error {
-	var tested restext.ConfigEntryTest
+	var tested apitypes.ConfigEntryTest
 	err := api.call(ctx, http.MethodPost, c.route()+"/test", nil, map[string]any{"text": text, "replaces": name, "validate_only": true}, &tested)
-	if err != nil || !slices.Contains(tested.Warnings, restext.LowerRetentionWarning) {
+	if err != nil || !slices.Contains(tested.Warnings, apitypes.LowerRetentionWarning) {
 		return err
 	}
-	if err := confirm(c.std, restext.LowerRetentionWarning+" Save anyway?"); err != nil {
+	if err := confirm(c.std, apitypes.LowerRetentionWarning+" Save anyway?"); err != nil {
 		return fmt.Errorf("the %s was not changed: %w", c.list.Noun(), err)
 	}
 	return nil
@@ -224,7 +223,7 @@ func (c entryCommands) remove(queuePrefix string) *cobra.Command {
 
 // reportDeadLetters names the queues of an entry that have dead letters, including those of a rule's targets.
 func (c entryCommands) reportDeadLetters(ctx context.Context, api *apiClient, queue string) (found bool) {
-	var counts struct{ Bridges []rest.RefusedCount }
+	var counts struct{ Bridges []apitypes.RefusedCount }
 	if api.call(ctx, http.MethodGet, "/refused", nil, nil, &counts) != nil {
 		return false // deleting the entry loses none of them
 	}

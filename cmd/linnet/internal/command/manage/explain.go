@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Explainer asks a running broker for its decision on a request.
@@ -28,7 +29,7 @@ func (e *Explainer) Register(flags *pflag.FlagSet) {
 }
 
 // Explain returns the decision. dataDir, unless it is empty, replaces the default of --data.
-func (e *Explainer) Explain(ctx context.Context, dataDir string, q rest.AccessQuestion) (answer rest.AccessAnswer, err error) {
+func (e *Explainer) Explain(ctx context.Context, dataDir string, q rest.AccessQuestion) (answer apitypes.AccessAnswer, err error) {
 	if dataDir != "" && !e.flags.Changed("data") {
 		e.api.data = dataDir
 	}

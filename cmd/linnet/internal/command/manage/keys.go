@@ -12,7 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func newKeys(std cli.Streams) *cobra.Command {
@@ -26,7 +26,7 @@ func newKeys(std cli.Streams) *cobra.Command {
 }
 
 // keyEntry is an API key as the API shows it.
-type keyEntry rest.Key
+type keyEntry apitypes.Key
 
 func (k *keyEntry) cells() []string {
 	expires := "never"

@@ -13,7 +13,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/internal/bytesize"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -42,7 +41,7 @@ func countRefused(ctx context.Context, api *apiClient, t *table) error {
 	if err := api.call(ctx, http.MethodGet, "/refused", nil, nil, &body); err != nil {
 		return err
 	}
-	_, _, err := addRows(t, body, "bridges", func(c *rest.RefusedCount) []string {
+	_, _, err := addRows(t, body, "bridges", func(c *apitypes.RefusedCount) []string {
 		discarded := digits(c.Discarded)
 		if c.Removed {
 			discarded = "- (no longer configured)"
@@ -56,7 +55,7 @@ func countRefused(ctx context.Context, api *apiClient, t *table) error {
 }
 
 // refusedEntry is a refused message as the API shows it.
-type refusedEntry apitypes.Refused[rest.MessageView]
+type refusedEntry apitypes.Refused
 
 // message returns an empty message for an event that has none.
 func (r *refusedEntry) message() *retainedEntry {

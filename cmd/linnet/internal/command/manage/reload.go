@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // newReload creates the command that has a broker read its configuration again.
@@ -31,7 +31,7 @@ func newReload(std cli.Streams) *cobra.Command {
 			if override {
 				query = url.Values{"override": {"true"}}
 			}
-			var done rest.Reloaded
+			var done apitypes.Reloaded
 			if err := api.call(ctx, http.MethodPost, "/reload", query, nil, &done); err != nil {
 				return err
 			}
@@ -45,13 +45,13 @@ func newReload(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-func warnOutdated(std cli.Streams, done *rest.Reloaded) {
+func warnOutdated(std cli.Streams, done *apitypes.Reloaded) {
 	for _, name := range done.Outdated {
 		_, _ = fmt.Fprintf(std.Err, "warning: %q is older than the cluster's version, which stays in effect; deploy the current file, or commit this one with linnet reload --override\n", name)
 	}
 }
 
-func showReloaded(std cli.Streams, done *rest.Reloaded) error {
+func showReloaded(std cli.Streams, done *apitypes.Reloaded) error {
 	warnOutdated(std, done)
 	for _, text := range done.Warnings {
 		cli.Eprintf(std.Err, "linnet: warning: %s\n", printableText(text))

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -60,7 +59,7 @@ func restart(ctx context.Context, std cli.Streams, f *apiFlags, api *apiClient) 
 	if after.RestartFailed {
 		return errRestartFailed
 	}
-	var left rest.Reloaded
+	var left apitypes.Reloaded
 	if err := f.refresh(api).call(ctx, http.MethodPost, "/reload", nil, nil, &left); err != nil {
 		return err
 	}
@@ -73,7 +72,7 @@ func restart(ctx context.Context, std cli.Streams, f *apiFlags, api *apiClient) 
 }
 
 // requestRestart requests a restart or an upgrade, and returns the instance that was running before.
-func requestRestart(ctx context.Context, api *apiClient, path string) (before apitypes.Node, next rest.Successor, err error) {
+func requestRestart(ctx context.Context, api *apiClient, path string) (before apitypes.Node, next apitypes.Successor, err error) {
 	if err = api.call(ctx, http.MethodGet, "/node", ownNode, nil, &before); err == nil {
 		err = api.call(ctx, http.MethodPost, path, nil, nil, &next)
 		if errors.Is(err, io.EOF) { // the restart has closed the connection first; the caller checks the outcome
@@ -86,7 +85,7 @@ func requestRestart(ctx context.Context, api *apiClient, path string) (before ap
 var errUnconfirmed = errors.New("the connection closed before the broker confirmed the request; check its log, and try again")
 
 // explainFailure does not blame the broker for a request that it may not have received.
-func explainFailure(next rest.Successor, err error) error {
+func explainFailure(next apitypes.Successor, err error) error {
 	if next.Version == unknownVersion {
 		return errUnconfirmed
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -42,7 +41,7 @@ func filterQuery(args []string) url.Values {
 
 // retainedEntry is a retained message as the API shows it.
 type retainedEntry struct {
-	rest.MessageView
+	apitypes.MessageView
 	PublishedAt *time.Time `json:"published_at"`
 }
 

@@ -16,12 +16,12 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/internal/textfile"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // TryRules says what the rules of a configuration file, or the one with a name, do with the messages
 // that a function returns for their filters.
-type TryRules func(file, name string, messages func(filters []string) ([]rest.RuleMessage, error)) ([]rest.RuleOutcome, error)
+type TryRules func(file, name string, messages func(filters []string) ([]apitypes.RuleMessage, error)) ([]apitypes.RuleOutcome, error)
 
 func newRules(std cli.Streams, local TryRules) *cobra.Command {
 	cmd := newListRules(std, "rules", "Manage and test the rules of the rule engine")
@@ -59,7 +59,7 @@ func newListRules(std cli.Streams, use, short string) *cobra.Command {
 		})
 }
 
-func showFailures(out io.Writer, list []rest.Rule) error {
+func showFailures(out io.Writer, list []apitypes.Rule) error {
 	var text strings.Builder
 	for i := range list {
 		r := &list[i]
@@ -85,7 +85,7 @@ func showFailures(out io.Writer, list []rest.Rule) error {
 }
 
 // droppedByReason lists the counts of a rule's dropped messages, or returns "" if there are none.
-func droppedByReason(r *rest.Rule) string {
+func droppedByReason(r *apitypes.Rule) string {
 	var counts []string
 	for _, reason := range slices.Sorted(maps.Keys(r.Dropped)) {
 		if n := r.Dropped[reason]; n > 0 {
@@ -96,7 +96,7 @@ func droppedByReason(r *rest.Rule) string {
 }
 
 // messageLine is a message on one line, its payload in hexadecimal if that is not text.
-func messageLine(m *rest.RuleMessage) string {
+func messageLine(m *apitypes.RuleMessage) string {
 	if raw, err := base64.StdEncoding.DecodeString(m.Base64); err == nil && len(raw) > 0 {
 		return m.Topic + " " + textfile.Excerpt(fmt.Sprintf("0x%x", raw), maxPayloadShown)
 	}
@@ -106,11 +106,11 @@ func messageLine(m *rest.RuleMessage) string {
 // maxPayloadShown is how much of a payload is shown without --json, in bytes.
 const maxPayloadShown = 300
 
-func (c *apiClient) rules(ctx context.Context) ([]rest.Rule, error) {
+func (c *apiClient) rules(ctx context.Context) ([]apitypes.Rule, error) {
 	var raw json.RawMessage
 	if err := c.call(ctx, http.MethodGet, "/rules", nil, nil, &raw); err != nil {
 		return nil, err
 	}
-	list, _, err := listOf[rest.Rule](raw, "rules")
+	list, _, err := listOf[apitypes.Rule](raw, "rules")
 	return list, err
 }

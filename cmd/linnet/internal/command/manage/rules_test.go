@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestRulesShowDroppedMessages(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	err := showFailures(&out, []rest.Rule{
+	err := showFailures(&out, []apitypes.Rule{
 		{Name: "healthy", Dropped: map[string]int64{"queue_full": 0}},
 		{Name: "receipts", Dropped: map[string]int64{"queue_full": 3, "expired": 0, "not_stored": 2}},
 	})

@@ -18,7 +18,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // ruleTrial holds the arguments of "rules try".
@@ -27,7 +27,7 @@ type ruleTrial struct {
 	std             cli.Streams
 	local           TryRules
 	file, name, hex string
-	message         rest.RuleMessage
+	message         apitypes.RuleMessage
 	listen          time.Duration
 	steps           bool
 }
@@ -36,9 +36,9 @@ type ruleTrial struct {
 func (t *ruleTrial) setProperty(key string) func(string) error {
 	return func(value string) error {
 		if t.message.User == nil {
-			t.message.User = new([]rest.RuleProperty)
+			t.message.User = new([]apitypes.RuleProperty)
 		}
-		*t.message.User = append(*t.message.User, rest.RuleProperty{Key: key, Value: value})
+		*t.message.User = append(*t.message.User, apitypes.RuleProperty{Key: key, Value: value})
 		return nil
 	}
 }
@@ -92,14 +92,14 @@ func newTryRules(std cli.Streams, local TryRules) *cobra.Command {
 
 // run performs the dry run. api may be nil if both a file and a message are given.
 func (t *ruleTrial) run(ctx context.Context, api *apiClient) (err error) {
-	request := rest.RuleTrial{Name: t.name, Listen: int((t.listen + time.Second - 1) / time.Second)}
+	request := apitypes.RuleTrial{Name: t.name, Listen: int((t.listen + time.Second - 1) / time.Second)}
 	if t.message.Topic != "" {
-		request.Messages = []rest.RuleMessage{t.message}
+		request.Messages = []apitypes.RuleMessage{t.message}
 	}
-	var outcomes []rest.RuleOutcome
+	var outcomes []apitypes.RuleOutcome
 	switch {
 	case t.file != "":
-		outcomes, err = t.local(t.file, t.name, func(filters []string) ([]rest.RuleMessage, error) {
+		outcomes, err = t.local(t.file, t.name, func(filters []string) ([]apitypes.RuleMessage, error) {
 			if request.Messages != nil {
 				return request.Messages, nil
 			}
@@ -121,7 +121,7 @@ func (t *ruleTrial) run(ctx context.Context, api *apiClient) (err error) {
 	return t.show(outcomes)
 }
 
-func (c *apiClient) recentOutcomes(ctx context.Context) (recent []rest.RuleOutcome, err error) {
+func (c *apiClient) recentOutcomes(ctx context.Context) (recent []apitypes.RuleOutcome, err error) {
 	list, err := c.rules(ctx)
 	for i := range list {
 		recent = append(recent, list[i].Recent...)
@@ -129,8 +129,8 @@ func (c *apiClient) recentOutcomes(ctx context.Context) (recent []rest.RuleOutco
 	return recent, err
 }
 
-func (c *apiClient) trial(ctx context.Context, t *rest.RuleTrial) ([]rest.RuleOutcome, error) {
-	var result rest.RuleTrialResult
+func (c *apiClient) trial(ctx context.Context, t *apitypes.RuleTrial) ([]apitypes.RuleOutcome, error) {
+	var result apitypes.RuleTrialResult
 	if err := c.call(ctx, http.MethodPost, "/rules/trial", nil, t, &result); err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (c *apiClient) trial(ctx context.Context, t *rest.RuleTrial) ([]rest.RuleOu
 
 // lastMessages asks the broker for the last messages of some filters, by trying a pass-all rule for
 // each.
-func (c *apiClient) lastMessages(ctx context.Context, filters []string, listen int) ([]rest.RuleMessage, error) {
+func (c *apiClient) lastMessages(ctx context.Context, filters []string, listen int) ([]apitypes.RuleMessage, error) {
 	rules := make([]map[string][]string, len(filters))
 	for i := range filters {
 		rules[i] = map[string][]string{"filters": filters[i : i+1]}
@@ -152,8 +152,8 @@ func (c *apiClient) lastMessages(ctx context.Context, filters []string, listen i
 	if err != nil || len(rules) == 0 {
 		return nil, err
 	}
-	outcomes, err := c.trial(ctx, &rest.RuleTrial{YAML: string(text), Listen: listen})
-	var all []rest.RuleMessage
+	outcomes, err := c.trial(ctx, &apitypes.RuleTrial{YAML: string(text), Listen: listen})
+	var all []apitypes.RuleMessage
 	seen := make(map[string]bool)
 	for i := range outcomes {
 		m := outcomes[i].Message
@@ -161,11 +161,11 @@ func (c *apiClient) lastMessages(ctx context.Context, filters []string, listen i
 			all, seen[key] = append(all, m), true
 		}
 	}
-	slices.SortStableFunc(all, func(a, b rest.RuleMessage) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(all, func(a, b apitypes.RuleMessage) int { return a.At.Compare(b.At) })
 	return all, err
 }
 
-func (t *ruleTrial) show(outcomes []rest.RuleOutcome) error {
+func (t *ruleTrial) show(outcomes []apitypes.RuleOutcome) error {
 	table := newTable(t.std.Out, t.json, "RULE", "MESSAGE", "RESULT", "OUTPUT", "WHY")
 	for i := range outcomes {
 		o := &outcomes[i]
@@ -187,7 +187,7 @@ func (t *ruleTrial) show(outcomes []rest.RuleOutcome) error {
 	return showSteps(t.std.Out, outcomes)
 }
 
-func showSteps(out io.Writer, outcomes []rest.RuleOutcome) error {
+func showSteps(out io.Writer, outcomes []apitypes.RuleOutcome) error {
 	var text strings.Builder
 	for i := range outcomes {
 		o := &outcomes[i]

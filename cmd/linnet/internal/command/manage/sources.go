@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func newSources(std cli.Streams) *cobra.Command {
@@ -21,7 +21,7 @@ func newSources(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-func sourceCells(s *rest.Source) []string {
+func sourceCells(s *apitypes.Source) []string {
 	state := "not connected"
 	if s.Connected {
 		state = "connected"

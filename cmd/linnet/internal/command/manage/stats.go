@@ -19,7 +19,6 @@ import (
 	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -182,7 +181,7 @@ func showStatsSummary(std cli.Streams, raw json.RawMessage, internal *internalCo
 
 // diskSummary returns the summary's lines about the store and its disk, or "" if they are unknown.
 func diskSummary(ctx context.Context, api *apiClient) string {
-	var s rest.StoreState
+	var s apitypes.StoreState
 	if api.call(ctx, http.MethodGet, "/store", nil, nil, &s) != nil || s.DiskFreeBytes == nil {
 		return ""
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -28,7 +27,7 @@ func newStatus(std cli.Streams) *cobra.Command {
 			"need attention, and its main statistics.\n"+
 			"Exit with status 1 if it is unreachable, or has an alarm that is not muted.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			var list struct{ Alarms []rest.Alarm }
+			var list struct{ Alarms []apitypes.Alarm }
 			if err := api.call(ctx, http.MethodGet, "/alarms", nil, nil, &list); err != nil {
 				return err
 			}
@@ -60,7 +59,7 @@ func newStatus(std cli.Streams) *cobra.Command {
 }
 
 // healthOf returns healthy, warning or critical, and the lines that explain it.
-func healthOf(all []rest.Alarm) (health, text string) {
+func healthOf(all []apitypes.Alarm) (health, text string) {
 	var critical, warnings []string
 	for i := range all {
 		name := all[i].Name
@@ -134,7 +133,7 @@ func integrationSummary(ctx context.Context, api *apiClient) (text string) {
 	return text
 }
 
-func ruleSummary(all []rest.Rule) string {
+func ruleSummary(all []apitypes.Rule) string {
 	var passed, failed int64
 	states, queued := counts{}, 0
 	for i := range all {
@@ -149,7 +148,7 @@ func ruleSummary(all []rest.Rule) string {
 	return fmt.Sprintf("%-13s  %s; %s passed, %d failed, %d queued\n", "rules", states, plural(passed, "message"), failed, queued)
 }
 
-func bridgeSummary(title string, all []rest.Bridge) string {
+func bridgeSummary(title string, all []apitypes.Bridge) string {
 	if len(all) == 0 {
 		return ""
 	}

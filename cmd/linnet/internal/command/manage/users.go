@@ -15,7 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const userDatabasePath = "/user-database/"
@@ -74,7 +74,7 @@ func needsDatabase(run apiRun) apiRun {
 
 func isUnknownPath(err error) bool {
 	e, ok := errors.AsType[*apiError](err)
-	return ok && e.code == restext.CodeUnknownPath
+	return ok && e.code == apitypes.CodeUnknownPath
 }
 
 func (c objectCommands) listPath() string { return userDatabasePath + c.text("KINDs") }

@@ -23,9 +23,9 @@ import (
 	"github.com/linnetmq/linnet/hooks/limits"
 	"github.com/linnetmq/linnet/hooks/notices"
 	"github.com/linnetmq/linnet/hooks/sparkplug"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/slowness"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest"
 )
 
 // Access decides who may connect and what they may do. It holds the state that outlives a reload. Everything that
@@ -51,10 +51,10 @@ type Access struct {
 	identities map[identitySettings]*tlsid.Hook
 	tenantCAs  tenantCAs
 	gaps       atomic.Pointer[[]recordGap]
-	restoredAt atomic.Pointer[time.Time]    // nil unless this is the first run after a restore
-	deletions  sync.Map                     // caches the last deletion of its name for each *mqtt.Tenant
-	api        atomic.Pointer[restext.Host] // nil without a management API
-	started    atomic.Bool                  // the server has loaded its tenants
+	restoredAt atomic.Pointer[time.Time] // nil unless this is the first run after a restore
+	deletions  sync.Map                  // caches the last deletion of its name for each *mqtt.Tenant
+	api        atomic.Pointer[rest.Host] // nil without a management API
+	started    atomic.Bool               // the server has loaded its tenants
 
 	switching sync.Mutex // held while the current policy is replaced or stopped
 	setHooks  func([]any) error

@@ -6,7 +6,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // customHooks returns new hooks of a custom build between their markers, or nil in the standard build.
@@ -40,9 +40,9 @@ func checkCustomHooks() error {
 }
 
 // hookAlarms reports the hooks of a custom build that are slow or blocked.
-func (a *Access) hookAlarms() (all []rest.Alarm) {
+func (a *Access) hookAlarms() (all []apitypes.Alarm) {
 	for _, name := range a.hookMeters.Slow() {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "hook_slow", Subject: name, Text: "hook " + name + " is slow or blocked, which delays the clients that it is called for",
 			Help: "check what the hook waits for, and give that a timeout",
 		})

@@ -23,7 +23,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/internal/pemfile"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // forEachDatabase calls visit for each configured database. open creates its backend, without waiting for a connection.
@@ -127,9 +127,11 @@ func directoryOptions(name string, d *config.Directory, log *slog.Logger) (direc
 }
 
 // Alarms reports databases and hooks that are unreachable or slow, and roles that are missing.
-func (a *Access) Alarms() []rest.Alarm { return append(a.current.Load().alarms(), a.hookAlarms()...) }
+func (a *Access) Alarms() []apitypes.Alarm {
+	return append(a.current.Load().alarms(), a.hookAlarms()...)
+}
 
-func (a *policy) alarms() []rest.Alarm {
+func (a *policy) alarms() []apitypes.Alarm {
 	all := a.refusalAlarms()
 	for _, d := range a.databases {
 		if s := d.Stats(); s.Err != nil {
@@ -137,12 +139,12 @@ func (a *policy) alarms() []rest.Alarm {
 			if errors.Is(s.Err, ldapauth.ErrServiceAccount) {
 				state, help = "rejected the service account", "check the account, access.ldap.bind_dn and bind_password; the log says when the broker tries again"
 			}
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "access_source", Subject: d.Name(), Text: fmt.Sprintf("authentication backend %s has %s since %s", d.Name(), state, s.Since.Format(time.RFC3339)),
 				Help: help,
 			})
 		} else if s.Slow {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "access_source", Subject: d.Name(), Text: "authentication backend " + d.Name() + " is slow, which delays logins",
 				Help: "check the backend's load and the network",
 			})
@@ -151,7 +153,7 @@ func (a *policy) alarms() []rest.Alarm {
 	}
 	if a.tokens != nil {
 		if err := a.tokens.Err(); err != nil {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "access_source", Subject: "jwt", Text: "authentication backend jwt cannot load its key set",
 				Help: "the broker retries automatically; see the log for the error",
 			})

@@ -14,7 +14,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/dynsec"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
@@ -26,14 +25,14 @@ import (
 // Manage adds access explanations, principals, bans and users to the management API's options.
 func (a *Access) Manage(o *rest.Options) {
 	o.Explain, o.Bans = a.Explain, a.Bans()
-	restext.Of(o).RestoredAt = a.newRestore
-	restext.Of(o).Principal = func(clientID string) *apitypes.Principal {
+	o.RestoredAt = a.newRestore
+	o.Principal = func(clientID string) *apitypes.Principal {
 		if cl, connected := o.Server.Client(clientID); connected && !cl.Inline() {
 			return new(a.current.Load().Principal(cl))
 		}
 		return nil
 	}
-	restext.Of(o).Reserved, restext.Of(o).TenantOfUser = a.isReserved, a.tenantOfUser
+	o.Reserved, o.TenantOfUser = a.isReserved, a.tenantOfUser
 	a.manageUsers(o)
 }
 
@@ -56,7 +55,7 @@ func (a *Access) tenantOfUser(username string) string {
 }
 
 // Explain answers the management API.
-func (a *Access) Explain(ctx context.Context, q rest.AccessQuestion) (rest.AccessAnswer, error) {
+func (a *Access) Explain(ctx context.Context, q rest.AccessQuestion) (apitypes.AccessAnswer, error) {
 	return adapt.Explain(func(r *auth.Request) (auth.Explanation, error) {
 		return a.current.Load().explain(ctx, r, cmp.Or(q.FullClientID, q.ClientID), r.Action.String())
 	})(ctx, q)

@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const ldapUnencrypted = "access.ldap.url: passwords are sent to the server unencrypted; use ldaps://, or set start_tls"
@@ -80,12 +80,12 @@ func (s *ldapWithRoles) Explain(r *auth.Request) []auth.Step {
 }
 
 // missingRoleAlarms reports the roles in access.ldap.groups that do not exist.
-func (a *policy) missingRoleAlarms() (all []rest.Alarm) {
+func (a *policy) missingRoleAlarms() (all []apitypes.Alarm) {
 	if a.ldapRoles == nil {
 		return nil
 	}
 	for _, name := range a.ldapRoles.Missing() {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "ldap_role", Subject: name, Text: fmt.Sprintf("an LDAP group is mapped to the role %q, which does not exist", name),
 			Help: "create the role, or correct access.ldap.groups",
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/testdb"
 )
 
@@ -27,7 +28,7 @@ func newLDAPBroker(t *testing.T, settings string) (*userBroker, *testdb.Server) 
 }
 
 func (b *userBroker) hasAlarm(name string) bool {
-	return slices.ContainsFunc(b.Alarms(), func(a rest.Alarm) bool { return a.Name == name })
+	return slices.ContainsFunc(b.Alarms(), func(a apitypes.Alarm) bool { return a.Name == name })
 }
 
 func (b *userBroker) await(what string, done func() bool) {

@@ -18,12 +18,12 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/internal/pemfile"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/testcert"
 )
 
@@ -87,7 +87,7 @@ func (b *userBroker) call(request, body string) string {
 		r.Header.Set("Content-Type", "text/csv")
 	}
 	h.ServeHTTP(w, r)
-	return strings.Join(restext.WarningsIn(w.Header()), "\n") + w.Body.String()
+	return strings.Join(apitypes.WarningsIn(w.Header()), "\n") + w.Body.String()
 }
 
 // expect checks a part of a response; "" stands for one without warnings or a body.

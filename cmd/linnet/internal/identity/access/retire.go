@@ -7,7 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -64,7 +64,7 @@ func (a *policy) loginsAfterDeletion(username string, fromFile bool) (ways []str
 	return ways
 }
 
-// Retire implements restext.DeviceUsers.
+// Retire implements rest.DeviceUsers.
 func (d deviceUsers) Retire(ctx context.Context, r *apitypes.Retirement) (warnings []string, err error) {
 	p := d.a.current.Load()
 	u, err := p.databaseUser(r.Username)
@@ -131,4 +131,4 @@ func (a *Access) setUserRemoved(username string, removed bool) {
 	}
 }
 
-var _ restext.DeviceUsers = deviceUsers{}
+var _ rest.DeviceUsers = deviceUsers{}

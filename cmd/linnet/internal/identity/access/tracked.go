@@ -8,9 +8,9 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/internal/filewatch"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // trackedFile is a password or ACL file whose changes a single broker decides by revisions.AccessFiles. A cluster decides
@@ -99,10 +99,10 @@ func (a *policy) checkRefusals() error {
 	return errors.Join(errs...)
 }
 
-func (a *policy) refusalAlarms() (all []rest.Alarm) {
+func (a *policy) refusalAlarms() (all []apitypes.Alarm) {
 	for _, f := range a.trackedFiles() {
 		if r, refused := errors.AsType[*revisions.Refusal](a.histories.Refusal(f.path)); refused {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "file_invalid", Subject: f.path, Text: f.path + " is not in effect, because " + r.Err.Error(), Help: r.Remedy(),
 			})
 		}
@@ -132,7 +132,7 @@ func (u trackedUsers) Set(username, password string) (replaced bool, err error) 
 
 // SetReadOnly is like Set, and also prohibits the user from publishing.
 func (u trackedUsers) SetReadOnly(username, password string) (replaced bool, err error) {
-	return u.change(func() (bool, error) { return restext.SetReadOnly(u.UserFile, username, password) })
+	return u.change(func() (bool, error) { return u.UserFile.SetReadOnly(username, password) })
 }
 
 // Delete removes a user.

@@ -8,20 +8,19 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // builtInUsers lets the management API's routes for names and passwords work on the user database.
 type builtInUsers struct{ db *userdb.DB }
 
 var (
-	_ rest.UserFinder        = builtInUsers{}
-	_ restext.ReadOnlySetter = builtInUsers{}
+	_ rest.UserFinder = builtInUsers{}
 )
 
 // Find returns a user, or nil.
-func (d builtInUsers) Find(username string) (found *rest.User, err error) {
+func (d builtInUsers) Find(username string) (found *apitypes.User, err error) {
 	u, err := d.db.User(username)
 	if err == nil {
 		found = new(summaryOf(u))
@@ -31,13 +30,13 @@ func (d builtInUsers) Find(username string) (found *rest.User, err error) {
 	return found, err
 }
 
-func summaryOf(u *userdb.User) rest.User {
+func summaryOf(u *userdb.User) apitypes.User {
 	kind, _, _ := strings.Cut(strings.TrimPrefix(u.PasswordHash, "$"), "$")
-	return rest.User{Username: u.Name, Hash: kind, ReadOnly: u.ReadOnly, ETag: strconv.Quote(strconv.FormatUint(u.Version, 10))}
+	return apitypes.User{Username: u.Name, Hash: kind, ReadOnly: u.ReadOnly, ETag: strconv.Quote(strconv.FormatUint(u.Version, 10))}
 }
 
 // List returns all users.
-func (d builtInUsers) List() (users []rest.User, _ error) {
+func (d builtInUsers) List() (users []apitypes.User, _ error) {
 	for u, err := range d.db.Users(context.Background(), userdb.Query{}) {
 		if err != nil {
 			return nil, err

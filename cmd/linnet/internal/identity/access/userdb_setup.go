@@ -11,8 +11,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // DatabaseSetup turns on the user database of a running broker.
@@ -21,7 +21,7 @@ type DatabaseSetup struct {
 	// Config returns the configuration in effect.
 	Config func() *config.Config
 	// Change saves and applies settings, entirely or not at all.
-	Change func(settings map[string]string) (rest.Reloaded, error)
+	Change func(settings map[string]string) (apitypes.Reloaded, error)
 	// ReadFiles converts files to an import; see userfiles.Files.
 	ReadFiles func(out io.Writer, passwordFile, aclFile string, settings *userdb.Settings) (notes []string, err error)
 
@@ -32,7 +32,7 @@ const databaseSetting = config.DatabaseSetting
 
 // Manage adds the operations to the management API's options.
 func (s *DatabaseSetup) Manage(o *rest.Options) {
-	restext.AddRoutes(o, "user-database", userapi.Setup{AddFirstUser: s.addFirstUser, Convert: s.convert}.Register)
+	o.AddRoutes("user-database", userapi.Setup{AddFirstUser: s.addFirstUser, Convert: s.convert}.Register)
 }
 
 // open returns the database, unless it could not be turned on permanently.

@@ -8,8 +8,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // userFile is a password file in use.
@@ -31,7 +31,7 @@ func (a *policy) generalFile() *userFile {
 // manageUsers adds the operations for users. They follow the current policy.
 func (a *Access) manageUsers(o *rest.Options) {
 	o.UserFile = currentUsers{a}
-	restext.AddRoutes(o, "user-database", func(host restext.Host) {
+	o.AddRoutes("user-database", func(host rest.Host) {
 		a.api.Store(&host)
 		host.ReviewUsers(func(username string) []string {
 			p := a.current.Load()
@@ -66,16 +66,16 @@ func withUsers[T any](c currentUsers, f func(rest.UserFile) (T, error)) (none T,
 }
 
 // List returns all users.
-func (c currentUsers) List() ([]rest.User, error) { return withUsers(c, rest.UserFile.List) }
+func (c currentUsers) List() ([]apitypes.User, error) { return withUsers(c, rest.UserFile.List) }
 
 // Find returns a user, or nil.
-func (c currentUsers) Find(username string) (*rest.User, error) {
-	return withUsers(c, func(users rest.UserFile) (*rest.User, error) {
+func (c currentUsers) Find(username string) (*apitypes.User, error) {
+	return withUsers(c, func(users rest.UserFile) (*apitypes.User, error) {
 		if finder, ok := users.(rest.UserFinder); ok {
 			return finder.Find(username)
 		}
 		all, err := users.List()
-		if i := slices.IndexFunc(all, func(u rest.User) bool { return u.Username == username }); i >= 0 {
+		if i := slices.IndexFunc(all, func(u apitypes.User) bool { return u.Username == username }); i >= 0 {
 			return &all[i], err
 		}
 		return nil, err
@@ -89,7 +89,7 @@ func (c currentUsers) Set(username, password string) (replaced bool, err error) 
 
 // SetReadOnly is like Set, and also prohibits the user from publishing.
 func (c currentUsers) SetReadOnly(username, password string) (replaced bool, err error) {
-	return withUsers(c, func(users rest.UserFile) (bool, error) { return restext.SetReadOnly(users, username, password) })
+	return withUsers(c, func(users rest.UserFile) (bool, error) { return users.SetReadOnly(username, password) })
 }
 
 // Delete removes a user.
@@ -98,6 +98,5 @@ func (c currentUsers) Delete(username string) (found bool, err error) {
 }
 
 var (
-	_ rest.UserFinder        = currentUsers{}
-	_ restext.ReadOnlySetter = currentUsers{}
+	_ rest.UserFinder = currentUsers{}
 )

@@ -10,7 +10,7 @@ import (
 	protocol "github.com/mholt/acmez/v3/acme"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -21,9 +21,9 @@ const (
 )
 
 // Alarms reports failing orders, changed roots, and a state that cannot be saved.
-func (m *Manager) Alarms() []rest.Alarm { return m.alarmsAt(time.Now()) }
+func (m *Manager) Alarms() []apitypes.Alarm { return m.alarmsAt(time.Now()) }
 
-func (m *Manager) alarmsAt(now time.Time) (all []rest.Alarm) {
+func (m *Manager) alarmsAt(now time.Time) (all []apitypes.Alarm) {
 	v := m.view()
 	for _, r := range v.requests {
 		e := v.state.Certificates[r.id]
@@ -37,7 +37,7 @@ func (m *Manager) alarmsAt(now time.Time) (all []rest.Alarm) {
 		}
 	}
 	if err := m.status.saveError(); err != nil {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "acme", Text: "the ACME account and certificates cannot be saved, and would be lost at a restart: " + err.Error(),
 			Help: "free disk space, and make the data directory writable",
 		})
@@ -47,7 +47,7 @@ func (m *Manager) alarmsAt(now time.Time) (all []rest.Alarm) {
 
 func (r *Request) subject() string { return r.names() + " (" + r.KeyType + ")" }
 
-func (m *Manager) orderAlarm(r *Request, e *entry, now time.Time) (alarm rest.Alarm, failing bool) {
+func (m *Manager) orderAlarm(r *Request, e *entry, now time.Time) (alarm apitypes.Alarm, failing bool) {
 	err := m.status.progressOf(r).err
 	help := advice(r, err) + "; then run linnet reload to retry"
 	if unbound := m.status.bindError(r.HTTPAddress); unbound != nil && r.Challenge() == config.HTTP01 {
@@ -60,7 +60,7 @@ func (m *Manager) orderAlarm(r *Request, e *entry, now time.Time) (alarm rest.Al
 	if err == nil {
 		return alarm, false
 	}
-	alarm = rest.Alarm{Name: "acme", Subject: r.subject(), Critical: e == nil || now.After(e.Current.expires()), Help: help}
+	alarm = apitypes.Alarm{Name: "acme", Subject: r.subject(), Critical: e == nil || now.After(e.Current.expires()), Help: help}
 	problem := "cannot be obtained"
 	if e != nil {
 		problem = "is valid until " + formatTime(e.Current.expires()) + " and cannot be renewed"
@@ -69,12 +69,12 @@ func (m *Manager) orderAlarm(r *Request, e *entry, now time.Time) (alarm rest.Al
 	return alarm, true
 }
 
-func rootAlarm(r *Request, e *entry) rest.Alarm {
+func rootAlarm(r *Request, e *entry) apitypes.Alarm {
 	verb, c := "changed", e.RootChange
 	if e.Next != nil {
 		verb = "will change"
 	}
-	return rest.Alarm{
+	return apitypes.Alarm{
 		Name: "acme_root", Subject: r.subject(),
 		Text: fmt.Sprintf("the root CA of the certificate for %s %s from %q to %q on %s", r.names(), verb, c.From, c.To, formatTime(c.At)),
 		Help: fmt.Sprintf("install the new root on devices that trust only the old one; then set preferred_chain: %q to accept it", c.To),
@@ -82,13 +82,13 @@ func rootAlarm(r *Request, e *entry) rest.Alarm {
 }
 
 // chainAlarm reports a preferred_chain that matches no chain.
-func chainAlarm(r *Request, c *certificate) rest.Alarm {
+func chainAlarm(r *Request, c *certificate) apitypes.Alarm {
 	var roots []string
 	offered, _ := c.withEachChain() // they were parsed before they were stored
 	for _, other := range offered {
 		roots = append(roots, other.rootName())
 	}
-	return rest.Alarm{
+	return apitypes.Alarm{
 		Name: "acme_root", Subject: r.subject(), Help: fmt.Sprintf("set preferred_chain to one of %q, or remove it", roots),
 		Text: fmt.Sprintf("the CA offered no chain to %q for %s, so the root is %q", r.PreferredChain, r.names(), c.rootName()),
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // accounts returns the users in admin.users.
@@ -20,10 +21,10 @@ func accounts(c *config.Admin) (all []rest.Account, err error) {
 	for i, u := range c.Users {
 		a := rest.Account{Name: u.Name, Password: cmp.Or(passwords[u.Name], localPasswords[u.Name]), Local: u.Loopback, Tenant: u.Tenant}
 		for _, scope := range u.Scopes {
-			a.Scopes = append(a.Scopes, rest.Scope(scope))
+			a.Scopes = append(a.Scopes, apitypes.Scope(scope))
 		}
 		if len(a.Scopes) == 0 {
-			a.Scopes = []rest.Scope{rest.ScopeAdmin}
+			a.Scopes = []apitypes.Scope{apitypes.ScopeAdmin}
 		}
 		if u.PasswordHash.Given() {
 			if a.Password, err = u.PasswordHash.Reveal(); err == nil {

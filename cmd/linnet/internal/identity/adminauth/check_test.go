@@ -13,11 +13,11 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestConfigurationKnowsEveryScope(t *testing.T) {
-	if got, want := fmt.Sprint(config.AdminScopes), fmt.Sprint(rest.Scopes()); got != want {
+	if got, want := fmt.Sprint(config.AdminScopes), fmt.Sprint(apitypes.Scopes()); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

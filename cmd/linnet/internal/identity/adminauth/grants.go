@@ -8,7 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/textfile"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Prefixes of usernames. Local usernames cannot contain a colon, so the audit log never confuses them.
@@ -18,10 +18,10 @@ const (
 )
 
 // grantedScopes returns the scopes of a user's groups, or an error for the log if there are none.
-func grantedScopes(grants *config.Grants, groups []string) (scopes []rest.Scope, err error) {
+func grantedScopes(grants *config.Grants, groups []string) (scopes []apitypes.Scope, err error) {
 	for i, granted := range grants {
 		if slices.ContainsFunc(groups, func(group string) bool { return slices.Contains(granted, group) }) {
-			scopes = append(scopes, rest.Scope(config.AdminScopes[i]))
+			scopes = append(scopes, apitypes.Scope(config.AdminScopes[i]))
 		}
 	}
 	if len(scopes) == 0 {

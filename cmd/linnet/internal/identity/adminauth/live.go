@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/dashboard"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Live is an Auth that a reload replaces. A reload cannot turn OpenID Connect on or off.
@@ -75,7 +76,7 @@ func (l *Live) ServeLogin(w http.ResponseWriter, r *http.Request, logIn func(res
 }
 
 // Alarms returns the current problems of the identity provider.
-func (l *Live) Alarms() []rest.Alarm { return l.current.Load().Alarms() }
+func (l *Live) Alarms() []apitypes.Alarm { return l.current.Load().Alarms() }
 
 // Describe implements prometheus.Collector.
 func (l *Live) Describe(out chan<- *prometheus.Desc) {

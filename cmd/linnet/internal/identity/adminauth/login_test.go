@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestLoginClaims(t *testing.T) {
@@ -130,7 +131,7 @@ func TestProviderOutage(t *testing.T) {
 
 func TestStoredLogin(t *testing.T) {
 	withSite(t, oidcSettings+"}", func(s *site) {
-		login, err := s.api.LogInExternal(httptest.NewRequest("GET", "/", nil), rest.ExternalUser{Name: "ann", Scopes: []rest.Scope{rest.ScopeRead}, Expires: time.Now().Add(time.Hour)})
+		login, err := s.api.LogInExternal(httptest.NewRequest("GET", "/", nil), rest.ExternalUser{Name: "ann", Scopes: []apitypes.Scope{apitypes.ScopeRead}, Expires: time.Now().Add(time.Hour)})
 		s.must(err)
 		sealed := login.Seal("cookie")
 		if s.api.Unseal("cookie", bytes.Replace(sealed, []byte(`"read"`), []byte(`"admin"`), 1)) != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Values of the label "method".
@@ -87,8 +88,8 @@ func (a *Auth) Collectors() []prometheus.Collector {
 }
 
 // Alarms reports an identity provider that users cannot log in with.
-func (a *Auth) Alarms() []rest.Alarm {
-	alarm := rest.Alarm{Name: "sso_provider"}
+func (a *Auth) Alarms() []apitypes.Alarm {
+	alarm := apitypes.Alarm{Name: "sso_provider"}
 	switch p := a.provider; {
 	case p == nil:
 		return nil
@@ -104,5 +105,5 @@ func (a *Auth) Alarms() []rest.Alarm {
 	default:
 		return nil
 	}
-	return []rest.Alarm{alarm}
+	return []apitypes.Alarm{alarm}
 }

@@ -13,14 +13,13 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/internal/pemfile"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 type api struct {
 	*Service
-	host restext.Host
+	host rest.Host
 }
 
 type body[T any] struct{ Body T }
@@ -28,17 +27,17 @@ type body[T any] struct{ Body T }
 // Manage adds the operations to the API's options. Only issuing and getting the CA need no admin scope. A login that is confined to
 // a tenant reaches the certificates of the users that it can change.
 func (s *Service) Manage(o *rest.Options) {
-	restext.AddRoutes(o, "certificates", func(h restext.Host) {
+	o.AddRoutes("certificates", func(h rest.Host) {
 		a := &api{s, h}
-		describeFor := func(scope rest.Scope, id, method, path, summary string, statuses ...int) huma.Operation {
-			op := h.DescribeFor(string(scope), id, method, "/certificates"+path, summary)
+		describeFor := func(scope apitypes.Scope, id, method, path, summary string, statuses ...int) huma.Operation {
+			op := h.DescribeFor(scope, id, method, "/certificates"+path, summary)
 			op.Errors = append(append(op.Errors, http.StatusServiceUnavailable), statuses...)
 			return op
 		}
 		describe := func(id, method, path, summary string, statuses ...int) huma.Operation {
-			return describeFor(rest.ScopeAdmin, id, method, path, summary, statuses...)
+			return describeFor(apitypes.ScopeAdmin, id, method, path, summary, statuses...)
 		}
-		issue := describeFor(rest.ScopeCertificates, "issueCertificate", http.MethodPost, "", "Issue a device certificate to a user",
+		issue := describeFor(apitypes.ScopeCertificates, "issueCertificate", http.MethodPost, "", "Issue a device certificate to a user",
 			http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusUnsupportedMediaType)
 		issue.DefaultStatus = http.StatusCreated
 		huma.Register(h.API, describe("listCertificates", http.MethodGet, "", "List the device certificates that are not revoked"), a.listCertificates)
@@ -49,7 +48,7 @@ func (s *Service) Manage(o *rest.Options) {
 		huma.Register(h.API, describe("readmitCertificate", http.MethodPost, "/readmit", "Make an unexpired device certificate valid again",
 			http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusUnsupportedMediaType), a.readmitCertificate)
 		huma.Register(h.API, describe("forgetLostCAs", http.MethodDelete, "/ca/lost", "Accept the loss of the broker's earlier CAs, which ends that alarm"), a.forgetLostCAs)
-		huma.Register(h.API, describeFor(rest.ScopeCertificates, "getBrokerCA", http.MethodGet, "/ca", "Get the certificate of the broker's CA", http.StatusNotFound), a.getCA)
+		huma.Register(h.API, describeFor(apitypes.ScopeCertificates, "getBrokerCA", http.MethodGet, "/ca", "Get the certificate of the broker's CA", http.StatusNotFound), a.getCA)
 		huma.Register(h.API, describe("checkCertificate", http.MethodPost, "/check", "List the listeners that accept a client certificate from any CA",
 			http.StatusBadRequest, http.StatusUnsupportedMediaType), a.check)
 	})
@@ -91,14 +90,14 @@ func (a *api) listCertificates(ctx context.Context, in *listInput) (*body[apityp
 }
 
 type issueOutput struct {
-	restext.Warnings
+	apitypes.Warnings
 	Body apitypes.IssuedCertificate
 }
 
 func (a *api) issueCertificate(ctx context.Context, in *body[apitypes.CertificateRequest]) (*issueOutput, error) {
 	issued, warnings, err := a.issue(ctx, a.caller(ctx), &in.Body)
 	a.host.Audit(ctx, slog.String("username", in.Body.Username), slog.String("serial", issued.Serial))
-	return &issueOutput{*restext.Warn(warnings), issued}, a.problem(err)
+	return &issueOutput{*rest.Warn(warnings), issued}, a.problem(err)
 }
 
 type refusedInput struct {
@@ -113,7 +112,7 @@ func (a *api) listRefused(ctx context.Context, in *refusedInput) (*body[apitypes
 }
 
 type readmitOutput struct {
-	restext.Warnings
+	apitypes.Warnings
 	Body apitypes.DeviceCertificate
 }
 
@@ -124,7 +123,7 @@ func (a *api) readmitCertificate(ctx context.Context, in *body[apitypes.ReadmitR
 	} else {
 		a.host.Audit(ctx, slog.String("username", in.Body.Username), slog.String("serial", cmp.Or(c.Serial, in.Body.Serial)))
 	}
-	return &readmitOutput{*restext.Warn(warnings), c}, a.problem(err)
+	return &readmitOutput{*rest.Warn(warnings), c}, a.problem(err)
 }
 
 func (a *api) forgetLostCAs(context.Context, *struct{}) (*struct{}, error) {
@@ -132,13 +131,13 @@ func (a *api) forgetLostCAs(context.Context, *struct{}) (*struct{}, error) {
 }
 
 type revokeInput struct {
-	restext.Interactive
+	apitypes.Interactive
 	Username string `query:"username" doc:"Revoke the certificates of this user."`
 	Serial   string `query:"serial" maxLength:"100" doc:"Revoke only the certificate with this hexadecimal serial number."`
 }
 
 type revokeOutput struct {
-	restext.Warnings
+	apitypes.Warnings
 	Body apitypes.DeviceCertificateList
 }
 
@@ -150,7 +149,7 @@ func (a *api) revokeCertificates(ctx context.Context, in *revokeInput) (*revokeO
 	for _, c := range revoked {
 		a.host.Audit(ctx, slog.String("revoked_"+c.Serial, c.Username))
 	}
-	return &revokeOutput{*restext.Warn(warnings), apitypes.DeviceCertificateList{Certificates: revoked}}, a.problem(err)
+	return &revokeOutput{*rest.Warn(warnings), apitypes.DeviceCertificateList{Certificates: revoked}}, a.problem(err)
 }
 
 func (a *api) getCA(context.Context, *struct{}) (*body[apitypes.BrokerCA], error) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // caWarningPeriod is long, because replacing a CA means updating every device.
@@ -76,11 +76,11 @@ func (s *Service) LostCAWarnings() []string {
 	return nil
 }
 
-func (s *Service) caAlarms() (all []rest.Alarm) {
+func (s *Service) caAlarms() (all []apitypes.Alarm) {
 	if text := s.lostCAText(); text != "" {
-		all = append(all, rest.Alarm{Name: "broker_ca_lost", Critical: true, Text: text, Help: lostCARemedy})
+		all = append(all, apitypes.Alarm{Name: "broker_ca_lost", Critical: true, Text: text, Help: lostCARemedy})
 	}
-	a := rest.Alarm{Name: "broker_ca", Critical: true, Help: "check the system clock; if it is correct, move the listeners and devices to another CA"}
+	a := apitypes.Alarm{Name: "broker_ca", Critical: true, Help: "check the system clock; if it is correct, move the listeners and devices to another CA"}
 	switch served, now := s.Listeners.Internal(), time.Now(); {
 	case served == nil:
 		return all

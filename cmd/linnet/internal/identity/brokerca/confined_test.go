@@ -15,7 +15,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/internal/pemfile"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/testcert"
 )
@@ -23,7 +22,7 @@ import (
 // addTenant returns the API key of a new tenant's administrator.
 func (b *broker) addTenant(name string) string {
 	b.must("POST /tenants", `{"name":"`+name+`"}`, nil)
-	_, key, err := b.keys.CreateForTenant(name, name+b.service.tenant(name).ID(), []rest.Scope{rest.ScopeAdmin}, time.Time{})
+	_, key, err := b.keys.CreateForTenant(name, name+b.service.tenant(name).ID(), []apitypes.Scope{apitypes.ScopeAdmin}, time.Time{})
 	b.check(err)
 	return key
 }

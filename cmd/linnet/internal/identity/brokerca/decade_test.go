@@ -22,7 +22,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/internal/pemfile"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -307,7 +306,7 @@ func TestRenewalIsVisible(t *testing.T) {
 		old := s.issue("pump2", 10)
 		renewed = s.issue("pump2", 0)
 		s.admits(old)
-		asking := &revokeInput{Interactive: restext.Interactive{Confirm: restext.ConfirmLockouts}, Serial: old.Serial}
+		asking := &revokeInput{Interactive: apitypes.Interactive{Confirm: apitypes.ConfirmLockouts}, Serial: old.Serial}
 		if _, _, err := s.service.revoke(s.t.Context(), caller{}, asking); !errors.As(err, new(inUseError)) || !s.admits(old) {
 			t.Errorf("revoking the certificate in use: %v", err)
 		}

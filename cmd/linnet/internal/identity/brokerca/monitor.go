@@ -15,7 +15,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/internal/retry"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -135,10 +135,10 @@ func (s *Service) scan(ctx context.Context) (*scanResult, error) {
 }
 
 // Alarms reports the devices that are locked out or soon will be, and the problems of the CA.
-func (s *Service) Alarms() []rest.Alarm {
+func (s *Service) Alarms() []apitypes.Alarm {
 	all, r := s.caAlarms(), cmp.Or(s.monitor.last.Load(), new(scanResult))
 	if r.first != "" {
-		a := rest.Alarm{
+		a := apitypes.Alarm{
 			Name: "device_certificates",
 			Text: fmt.Sprintf("device certificates are running out (%d soon, %d expired); the first is that of user %q, on %s", r.expiring, r.expired, r.first, r.firstEnd.Format(time.DateOnly)),
 			Help: "linnet certs list --expiring lists them; issue and install new ones, and let the old ones expire; if a device is retired, revoke its certificate",
@@ -152,7 +152,7 @@ func (s *Service) Alarms() []rest.Alarm {
 		all = append(all, a)
 	}
 	if r.refusedUsers.count > 0 {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "devices_locked_out", Text: "devices are refused although their certificates were not revoked: " + r.refusedUsers.text(),
 			Help: "linnet certs refused shows why; readmit them with linnet certs readmit, replace expired certificates, or revoke those that should stay out",
 		})

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/linnetmq/linnet/listeners/tlsconf"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const renewCRL = "renew the list with linnet certs crl, or get a new one from the CA; no restart is needed"
@@ -34,14 +34,14 @@ func CheckCRLs(s *tlsconf.Source) error {
 	return s.Outdated()
 }
 
-func (c *Live) crlAlarms(listener string) []rest.Alarm {
+func (c *Live) crlAlarms(listener string) []apitypes.Alarm {
 	all := c.crlExpiryAlarms(listener)
 	if c.current.Load().KeepsPreviousCRL() {
 		until := "the broker restarts"
 		if c.savedCRLs != "" {
 			until = "you delete " + c.savedCRLs + " and restart"
 		}
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "revocation_list_outdated", Subject: listener, Help: "install the CA's current list in crl_file",
 			Text: "the revocation list of listener " + listener + " was replaced by an older or expired one; the previous list applies until " + until,
 		})
@@ -49,7 +49,7 @@ func (c *Live) crlAlarms(listener string) []rest.Alarm {
 	return all
 }
 
-func (c *Live) crlExpiryAlarms(listener string) []rest.Alarm {
+func (c *Live) crlExpiryAlarms(listener string) []apitypes.Alarm {
 	l, due := expiringCRL(c.current.Load().Source)
 	if !due {
 		return nil
@@ -59,7 +59,7 @@ func (c *Live) crlExpiryAlarms(listener string) []rest.Alarm {
 		format = "the revocation list of listener %s expired at %s; clients with certificates from %q are refused"
 	}
 	text := fmt.Sprintf(format, listener, l.NextUpdate.Format(time.RFC3339), l.Issuer)
-	return []rest.Alarm{{Name: "revocation_list", Subject: listener, Critical: expired, Text: text, Help: renewCRL}}
+	return []apitypes.Alarm{{Name: "revocation_list", Subject: listener, Critical: expired, Text: text, Help: renewCRL}}
 }
 
 func (c *Live) collectCRL(metrics chan<- prometheus.Metric, listener string) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // ExpiryWarningPeriod is how long before a certificate expires the warnings begin.
@@ -93,7 +94,7 @@ func (s *Set) Expires(listener string) time.Time {
 }
 
 // Alarms names the listeners whose certificates or revocation lists expire soon.
-func (s *Set) Alarms() (all []rest.Alarm) {
+func (s *Set) Alarms() (all []apitypes.Alarm) {
 	for listener, certs := range s.all() {
 		all = append(all, certs.crlAlarms(listener)...)
 		end := certs.expires()
@@ -101,7 +102,7 @@ func (s *Set) Alarms() (all []rest.Alarm) {
 		if end.IsZero() || left >= ExpiryWarningPeriod {
 			continue
 		}
-		alarm := rest.Alarm{
+		alarm := apitypes.Alarm{
 			Name: "certificate", Subject: listener, Text: fmt.Sprintf("the certificate of listener %s expires on %s", listener, end.Format(time.DateOnly)),
 			Help: "replace the certificate; no restart is needed",
 		}

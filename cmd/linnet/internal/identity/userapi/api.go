@@ -14,7 +14,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 	stallTimeout  = time.Minute // for a request's body, each read of an import, and each write of an export
 )
 
-// API has the operations for a database; pass its Register to restext.AddRoutes.
+// API has the operations for a database; pass its Register to rest.Options.AddRoutes.
 type API struct {
 	// DB is called only after Enabled has returned true. It must return the database even if that is no longer so.
 	DB      func() *userdb.DB
@@ -33,7 +34,7 @@ type API struct {
 
 // routes holds what the operations share.
 type routes struct {
-	restext.Host
+	rest.Host
 	db        func() *userdb.DB
 	explain   func(context.Context, userdb.Request) (auth.Explanation, error)
 	importing atomic.Pointer[importer] // nil unless an import is running
@@ -42,8 +43,8 @@ type routes struct {
 }
 
 // Register adds the operations under /api/v1/user-database, and comqtt's under /api/v1/auth.
-func (a API) Register(host restext.Host) {
-	r := &routes{Host: whileEnabled(host, a.Enabled), db: a.DB, explain: a.Explain}
+func (a API) Register(host rest.Host) {
+	r := &routes{Host: host.While(a.Enabled, notEnabled), db: a.DB, explain: a.Explain}
 	r.users().register(r)
 	r.groups().register(r)
 	r.roles().register(r)
@@ -89,10 +90,10 @@ func (r *routes) update(ctx context.Context, f func(*userdb.Tx) error) error {
 }
 
 // change is like update, and responds with the warnings about the change.
-func (r *routes) change(ctx context.Context, f func(*userdb.Tx) error) (response *restext.Warnings, err error) {
+func (r *routes) change(ctx context.Context, f func(*userdb.Tx) error) (response *apitypes.Warnings, err error) {
 	err = r.update(ctx, func(tx *userdb.Tx) error {
 		err := f(tx)
-		response = restext.Warn(tx.Warnings())
+		response = rest.Warn(tx.Warnings())
 		return err
 	})
 	return response, err

@@ -13,9 +13,9 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const jsonType = "application/json"
@@ -51,9 +51,9 @@ func newTestAPI(t testing.TB, options ...func(*API)) *testAPI {
 	}
 	o := rest.Options{
 		Server: server, Secret: "secret", Logger: slog.New(slog.DiscardHandler), Audit: slog.New(slog.NewTextHandler(&a.audit, nil)),
-		Accounts: []rest.Account{{Name: "customer", Password: "secret", Scopes: []rest.Scope{rest.ScopeAdmin}, Tenant: "acme"}},
+		Accounts: []rest.Account{{Name: "customer", Password: "secret", Scopes: []apitypes.Scope{apitypes.ScopeAdmin}, Tenant: "acme"}},
 	}
-	restext.AddRoutes(&o, "user-database", a.Register)
+	o.AddRoutes("user-database", a.Register)
 	a.handler, err = rest.New(o)
 	must(t, err)
 	t.Cleanup(func() { a.handler.Close(); db.Stop(); server.Close() })

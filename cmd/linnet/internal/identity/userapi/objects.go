@@ -17,8 +17,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // account is a user as the API shows it. Only an export contains the hash.
@@ -192,7 +192,7 @@ func (c *collection[T, V]) register(r *routes) {
 			return &tagged[V]{etag(version), c.view(o)}, nil
 		})
 	huma.Register(r.API, r.operation("add"+id, http.MethodPost, all, "Add a "+kind),
-		func(ctx context.Context, in *struct{ Body V }) (*restext.Warnings, error) {
+		func(ctx context.Context, in *struct{ Body V }) (*apitypes.Warnings, error) {
 			o, err := c.accept(ctx, r, &in.Body)
 			if err != nil {
 				return nil, r.problem(err)
@@ -205,9 +205,9 @@ func (c *collection[T, V]) register(r *routes) {
 			})
 		})
 	registerNamed(r.API, r.operation("put"+id, http.MethodPut, one, "Add or replace a "+kind),
-		func(ctx context.Context, in *putInput[V]) (*restext.Warnings, error) { return c.put(ctx, r, in) })
+		func(ctx context.Context, in *putInput[V]) (*apitypes.Warnings, error) { return c.put(ctx, r, in) })
 	registerNamed(r.API, r.operation("delete"+id, http.MethodDelete, one, "Delete a "+kind),
-		func(ctx context.Context, in *deleteInput) (*restext.Warnings, error) {
+		func(ctx context.Context, in *deleteInput) (*apitypes.Warnings, error) {
 			r.Audit(ctx, nameAttr(in.Name))
 			return r.change(ctx, func(tx *userdb.Tx) error {
 				o, err := c.current(ctx, r, in.Name, in.IfMatch)
@@ -263,7 +263,7 @@ func (c *collection[T, V]) accept(ctx context.Context, r *routes, v *V) (*T, err
 	return o, err
 }
 
-func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) (*restext.Warnings, error) {
+func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) (*apitypes.Warnings, error) {
 	o, err := c.accept(ctx, r, &in.Body)
 	if err != nil {
 		return nil, r.problem(err)

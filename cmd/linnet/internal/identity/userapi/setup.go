@@ -10,12 +10,12 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// Setup has the operations that turn the database on; pass its Register to restext.AddRoutes.
+// Setup has the operations that turn the database on; pass its Register to rest.Options.AddRoutes.
 type Setup struct {
 	// AddFirstUser returns warnings about the consequences.
 	AddFirstUser func(ctx context.Context, u *userdb.User) ([]string, error)
@@ -27,18 +27,18 @@ type convertInput struct {
 }
 
 // Register adds the operations, which also work while the database is not enabled.
-func (s Setup) Register(host restext.Host) {
+func (s Setup) Register(host rest.Host) {
 	r := &routes{Host: host}
 	op := r.operation("addFirstDatabaseUser", http.MethodPost, "/first-user", "Enable the user database, and add its first user")
 	op.Description = "Only for a broker without authentication. Anonymous clients lose their access. If the user has no rules field, " +
 		"roles or groups, and there is no ACL file, it gets a rule for the filter #."
-	huma.Register(r.API, op, func(ctx context.Context, in *struct{ Body account }) (*restext.Warnings, error) {
+	huma.Register(r.API, op, func(ctx context.Context, in *struct{ Body account }) (*apitypes.Warnings, error) {
 		u, err := r.users().accept(ctx, r, &in.Body)
 		if err != nil {
 			return nil, r.problem(err)
 		}
 		warnings, err := s.AddFirstUser(ctx, u)
-		return restext.Warn(warnings), r.setupProblem(err)
+		return rest.Warn(warnings), r.setupProblem(err)
 	})
 	op = r.operation("convertToDatabase", http.MethodPost, "/convert", "Replace the password file and the ACL file with the user database")
 	op.Description = "Imports both files and compares the decisions. If any differs, the response is 409 and nothing changes."
@@ -54,7 +54,7 @@ func (r *routes) setupProblem(err error) error {
 	switch _, invalid := errors.AsType[*userdb.InvalidError](err); {
 	case err == nil, invalid, errors.Is(err, mqtt.ErrStoreFull), errors.Is(err, mqtt.ErrStoreDown), errors.Is(err, mqtt.ErrServerClosed):
 		return r.problem(err)
-	case errors.Is(err, restext.ErrNotReplicated):
+	case errors.Is(err, rest.ErrNotReplicated):
 		return huma.Error503ServiceUnavailable(err.Error())
 	}
 	return huma.Error409Conflict(err.Error())

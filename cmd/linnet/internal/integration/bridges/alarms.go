@@ -10,11 +10,11 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/internal/quote"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Alarms reports targets that do not answer, conflicts over client IDs, and losses on a new store. It is not safe for concurrent use.
-func (set *Set) Alarms() (all []rest.Alarm) {
+func (set *Set) Alarms() (all []apitypes.Alarm) {
 	all = append(set.conflicts.alarms(), set.newStore.alarms()...)
 	stalls := set.stalls
 	set.stalls = map[string]stall{}
@@ -23,7 +23,7 @@ func (set *Set) Alarms() (all []rest.Alarm) {
 		if all = append(all, placeholderAlarms(&s)...); !s.Connected && s.LastError != "" {
 			all = append(all, targetAlarm(&s, b.config.MQTT.OfflineQueue))
 		} else if set.stalls[s.Name] = stalls[s.Name].after(&s); set.stalls[s.Name].lasts() {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "bridge", Subject: s.Name,
 				Text: fmt.Sprintf("the target of bridge %s has not accepted a message for %v: %d messages are queued", s.Name, time.Since(set.stalls[s.Name].since).Round(time.Second), s.Waiting),
 				Help: "check whether the target is full or unresponsive; linnet bridges shows the last error",
@@ -33,11 +33,11 @@ func (set *Set) Alarms() (all []rest.Alarm) {
 	return all
 }
 
-func placeholderAlarms(s *bridge.Status) []rest.Alarm {
+func placeholderAlarms(s *bridge.Status) []apitypes.Alarm {
 	if len(s.EmptyPlaceholders) == 0 {
 		return nil
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "empty_placeholder", Subject: s.Name, Text: fmt.Sprintf("no message for %s has had a value for %s", s.Name, strings.Join(s.EmptyPlaceholders, ", ")),
 		Help: "compare the placeholder with a real message, and correct it; if the value is rare, mute this alarm",
 	}}
@@ -69,9 +69,9 @@ func (s stall) lasts() bool { return !s.since.IsZero() && time.Since(s.since) >=
 
 // Alarms reports webhooks that have posted nothing for a minute although there were events, or are a minute behind.
 // It omits their URLs, which often contain a secret. It is not safe for concurrent use.
-func (ws *Webhooks) Alarms() []rest.Alarm { return ws.alarms(countsOf) }
+func (ws *Webhooks) Alarms() []apitypes.Alarm { return ws.alarms(countsOf) }
 
-func (ws *Webhooks) alarms(counts func(*bridge.Bridge) webhookCounts) (all []rest.Alarm) {
+func (ws *Webhooks) alarms(counts func(*bridge.Bridge) webhookCounts) (all []apitypes.Alarm) {
 	stalls, lags := ws.stalls, ws.lags
 	ws.stalls, ws.lags = map[string]stall{}, map[string]lag{}
 	for i, w := range ws.running() {
@@ -82,12 +82,12 @@ func (ws *Webhooks) alarms(counts func(*bridge.Bridge) webhookCounts) (all []res
 			ws.lags[w.name] = lags[w.name].next(f.posted+f.failed, f.waiting)
 		}
 		if s.lasts() {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "webhook", Subject: w.name, Text: fmt.Sprintf("the endpoint of %s is not accepting events (%d queued)", config.Element("webhooks", i), f.waiting),
 				Help: "check the endpoint; the log has the error",
 			})
 		} else if ws.lags[w.name].isBehind() {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "webhook", Subject: w.name, Text: fmt.Sprintf("the endpoint of %s is more than a minute behind (%d queued)", config.Element("webhooks", i), f.waiting),
 				Help: "if the queue is not shrinking, speed up the endpoint, send larger batches, or select fewer events",
 			})
@@ -97,7 +97,7 @@ func (ws *Webhooks) alarms(counts func(*bridge.Bridge) webhookCounts) (all []res
 }
 
 // targetAlarm describes a bridge that is down, and what happens to its messages.
-func targetAlarm(s *bridge.Status, offlineQueue string) rest.Alarm {
+func targetAlarm(s *bridge.Status, offlineQueue string) apitypes.Alarm {
 	state, help := "is not accepting messages", "run linnet bridges try "+s.Name+" to reconnect immediately and see the error. "
 	switch {
 	case s.Degraded:
@@ -109,7 +109,7 @@ func targetAlarm(s *bridge.Status, offlineQueue string) rest.Alarm {
 	default:
 		help += "Messages are queued until the target accepts them"
 	}
-	return rest.Alarm{Name: "bridge", Subject: s.Name, Text: fmt.Sprintf("the target of bridge %s %s: %s", s.Name, state, quote.Omit(s.LastError)), Help: help}
+	return apitypes.Alarm{Name: "bridge", Subject: s.Name, Text: fmt.Sprintf("the target of bridge %s %s: %s", s.Name, state, quote.Omit(s.LastError)), Help: help}
 }
 
 // deadLetterCommand returns the command that lists a dead-letter queue.
@@ -123,12 +123,12 @@ func deadLetterCommand(queue string) string {
 // Alarms reports targets of bridges, rules and webhooks that refuse every message or have dead letters.
 // Only the alarm of a bridge has the reason, like its other alarm:
 // a rule's reason may contain values of a message.
-func (dlq Refused) Alarms() (all []rest.Alarm) {
+func (dlq Refused) Alarms() (all []apitypes.Alarm) {
 	for _, b := range dlq.all() {
 		s := b.Status()
 		if !s.Refusing {
 			if s.Refused > 0 {
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: "dead_letters", Subject: s.Name, Text: fmt.Sprintf("the dead-letter queue of %s is not empty (%d undelivered)", s.Name, s.Refused),
 					Help: "run " + deadLetterCommand(s.Name) + " to see the reasons, then resend or delete the messages",
 				})
@@ -139,7 +139,7 @@ func (dlq Refused) Alarms() (all []rest.Alarm) {
 		if dlq.Bridges.named(s.Name) != nil {
 			text += ": " + quote.Omit(s.LastError)
 		}
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "bridge_refusing", Subject: s.Name, Text: text,
 			Help: "linnet bridges refused " + s.Name + " shows the reasons; fix the cause, then resend the messages",
 		})
@@ -152,19 +152,19 @@ const limitAlarmTime = 10 * time.Minute
 
 // Alarms reports the findings of rules, rules that have recently reached a limit, and those whose targets fail.
 // It is not safe for concurrent use.
-func (rs *Rules) Alarms() (all []rest.Alarm) {
+func (rs *Rules) Alarms() (all []apitypes.Alarm) {
 	all = append(rs.conflicts.alarms(), rs.raisedAlarms()...)
 	stalls := rs.stalls
 	rs.stalls = map[string]stall{}
 	for _, r := range rs.running() {
 		if s := r.hook.Stats(); s.LastLimit != nil && time.Since(s.LastLimitAt) < limitAlarmTime {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "rule_limit", Subject: r.name, Text: fmt.Sprintf("rule %s reached a limit: %v", r.name, s.LastLimit),
 				Help: fmt.Sprintf("%d messages have been affected so far; linnet rules shows examples", s.Limited),
 			})
 		}
 		if at := r.hook.Stats().UnreportedAt; !at.IsZero() && time.Since(at) < time.Hour {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "silence_unreported", Subject: r.name, Text: fmt.Sprintf("rule %s has not reported a silent topic, because the rule was edited after the topic's last message", r.name),
 				Help: "the log names the topics; check those devices",
 			})
@@ -177,7 +177,7 @@ func (rs *Rules) Alarms() (all []rest.Alarm) {
 			all = append(all, placeholderAlarms(&s)...)
 			rs.stalls[s.Name] = stalls[s.Name].after(&s)
 			if !s.Connected && s.LastError != "" && s.Waiting > 0 || rs.stalls[s.Name].lasts() {
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: "rule_target", Subject: strings.TrimPrefix(s.Name, rules.NamePrefix),
 					Text: fmt.Sprintf("a target of rule %s is not accepting messages (%d queued)", r.name, s.Waiting),
 					Help: help,

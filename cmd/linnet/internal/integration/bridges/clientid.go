@@ -19,7 +19,7 @@ import (
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // The client ID of an MQTT bridge identifies its session on the remote broker, so it must not change with the host.
@@ -118,7 +118,7 @@ func (cs *conflicts) expireLocked() {
 	maps.DeleteFunc(cs.all, func(_ string, c conflict) bool { return time.Since(c.last) > conflictPeriod })
 }
 
-func (cs *conflicts) alarms() (all []rest.Alarm) {
+func (cs *conflicts) alarms() (all []apitypes.Alarm) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.expireLocked()
@@ -128,7 +128,7 @@ func (cs *conflicts) alarms() (all []rest.Alarm) {
 			text = "another client is using the client ID of bridge %s on the remote broker, and may receive its messages"
 		}
 		if c.score >= conflictScore {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "bridge_client_id", Subject: name, Critical: c.confirmed, Text: fmt.Sprintf(text, name),
 				Help: "a restored or cloned copy of a broker has the same client ID as the original; stop one of them, or set client_id on the copy",
 			})

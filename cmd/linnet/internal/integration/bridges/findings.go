@@ -15,10 +15,9 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -188,12 +187,12 @@ func (fs *findings) makeRoomLocked(rule, topic string) bool {
 
 // alarms returns the findings that are active or have ended recently, unless they are hidden, oldest first.
 // endReason returns "" for a finding that its rule still supports.
-func (fs *findings) alarms(endReason func(*finding) string, hidden func(*finding) bool) []rest.Alarm {
+func (fs *findings) alarms(endReason func(*finding) string, hidden func(*finding) bool) []apitypes.Alarm {
 	found := fs.poll(endReason, hidden)
 	slices.SortFunc(found, func(a, b finding) int {
 		return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Rule, b.Rule), strings.Compare(a.Topic, b.Topic))
 	})
-	all := make([]rest.Alarm, len(found))
+	all := make([]apitypes.Alarm, len(found))
 	for i := range found {
 		all[i] = found[i].alarm()
 	}
@@ -230,8 +229,8 @@ func (fs *findings) poll(endReason func(*finding) string, hidden func(*finding) 
 	return found
 }
 
-func (f *finding) alarm() rest.Alarm {
-	a := rest.Alarm{Name: "rule_alarm", Subject: f.Rule + ": " + f.Topic, Text: f.Text, Help: "this alarm comes from rule " + f.Rule}
+func (f *finding) alarm() apitypes.Alarm {
+	a := apitypes.Alarm{Name: "rule_alarm", Subject: f.Rule + ": " + f.Topic, Text: f.Text, Help: "this alarm comes from rule " + f.Rule}
 	switch {
 	case !f.isActive():
 		a.Ended, a.EndReason = f.Until, f.EndReason
@@ -251,7 +250,7 @@ func (fs *findings) deleteTenant(ctx context.Context, t *mqtt.Tenant) error {
 	for _, byTopic := range fs.byRule {
 		for topic, f := range byTopic {
 			if strings.HasPrefix(topic, t.Name()+"/") {
-				fs.endLocked(f, restext.AlarmWithdrawn)
+				fs.endLocked(f, apitypes.AlarmWithdrawn)
 				fs.deleteLocked(f)
 			}
 		}
@@ -261,7 +260,7 @@ func (fs *findings) deleteTenant(ctx context.Context, t *mqtt.Tenant) error {
 }
 
 // raisedAlarms returns the alarms that the rules have raised.
-func (rs *Rules) raisedAlarms() []rest.Alarm {
+func (rs *Rules) raisedAlarms() []apitypes.Alarm {
 	if !rs.changing.TryLock() { // a new or edited rule can raise an alarm before its settings are visible here
 		return rs.findings.alarms(func(*finding) string { return "" }, func(f *finding) bool { return f.hidden })
 	}
@@ -274,13 +273,13 @@ func (rs *Rules) endReason(f *finding) string {
 	r, hasTimer := rs.named(f.Rule), !f.Until.IsZero()
 	switch {
 	case r == nil || r.config.AlarmTarget() == nil:
-		return restext.AlarmWithdrawn
+		return apitypes.AlarmWithdrawn
 	case r.hook.Tracks(f.Topic): // it is no longer silent
-		return restext.AlarmResolved
+		return apitypes.AlarmResolved
 	case hasTimer && !time.Now().Before(f.Until):
-		return restext.AlarmExpired
+		return apitypes.AlarmExpired
 	case !hasTimer && !r.config.AlarmTarget().FollowsCondition():
-		return restext.AlarmWithdrawn
+		return apitypes.AlarmWithdrawn
 	}
 	return ""
 }

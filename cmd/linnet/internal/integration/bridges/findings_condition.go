@@ -6,8 +6,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // conditionAlarm raises and resolves the alarms of a rule as its messages arrive. It bypasses the rule's queue, so that
@@ -90,7 +90,7 @@ func (c *conditionAlarm) Unmet(topic string) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	if f := fs.findLocked(c.rule, topic); f.isActive() {
-		fs.endLocked(f, restext.AlarmResolved)
+		fs.endLocked(f, apitypes.AlarmResolved)
 	}
 }
 

@@ -7,7 +7,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // dismiss ends a rule's alarm for a topic, or for all topics if that is "". It reports whether there was one.
@@ -17,7 +18,7 @@ func (fs *findings) dismiss(rule, topic string) (found bool) {
 	named := fs.findLocked(rule, topic)
 	for _, f := range fs.byRule[rule] {
 		if f.isActive() && (topic == "" || f == named) {
-			fs.endLocked(f, restext.AlarmDismissed)
+			fs.endLocked(f, apitypes.AlarmDismissed)
 			found = true
 		}
 	}
@@ -29,7 +30,7 @@ type dismissInput struct {
 	Topic string `query:"topic" maxLength:"65535" doc:"Default: all topics."`
 }
 
-func (fs *findings) addRoutes(h restext.Host) {
+func (fs *findings) addRoutes(h rest.Host) {
 	op := h.Describe("dismissRuleAlarms", http.MethodDelete, "/rules/{name}/alarms", "Dismiss a rule's alarms until it raises them again")
 	huma.Register(h.API, op, func(ctx context.Context, in *dismissInput) (*struct{}, error) {
 		h.Audit(ctx, slog.String("topic", in.Topic))

@@ -15,7 +15,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/mqtttest"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -150,7 +150,7 @@ func (f *alarmFleet) restart(inProcess bool) {
 		o.Before = f.list
 	}
 	f.list = alarms.New(o, rules.Alarms)
-	stopList := f.list.Watch(func([]rest.Alarm) {})
+	stopList := f.list.Watch(func([]apitypes.Alarm) {})
 	f.stop = sync.OnceFunc(func() { stopList(); f.server.Close() })
 	synctest.Wait()
 }
@@ -186,7 +186,7 @@ func (f *alarmFleet) setReceiverDown(down bool) {
 	}
 }
 
-func (f *alarmFleet) deviceOf(a *rest.Alarm) *fleetDevice {
+func (f *alarmFleet) deviceOf(a *apitypes.Alarm) *fleetDevice {
 	var i int
 	if _, err := fmt.Sscan(strings.TrimPrefix(a.Subject, "r: "), &i); err != nil || a.Name != "rule_alarm" {
 		return nil
@@ -194,7 +194,7 @@ func (f *alarmFleet) deviceOf(a *rest.Alarm) *fleetDevice {
 	return &f.devices[i]
 }
 
-func (f *alarmFleet) receive(_ context.Context, changes []rest.Alarm) error {
+func (f *alarmFleet) receive(_ context.Context, changes []apitypes.Alarm) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.receiverDown {

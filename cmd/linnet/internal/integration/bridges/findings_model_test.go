@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/mqtttest"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -61,7 +61,7 @@ func (s *alarmSite) restart() {
 	s.must(err)
 	s.rules = rules
 	s.list = alarms.New(alarms.Options{Log: log, Notebook: srv.Notebook("alarms"), Channels: []alarms.Channel{{Name: "test", Send: s.notify}}}, rules.Alarms)
-	stopList := s.list.Watch(func([]rest.Alarm) {})
+	stopList := s.list.Watch(func([]apitypes.Alarm) {})
 	s.stop = sync.OnceFunc(func() { stopList(); s.must(srv.Close()) })
 	s.t.Cleanup(s.stop)
 	s.publish = func(topic, payload string) { s.must(srv.Publish(topic, []byte(payload), false, 1)) }
@@ -73,7 +73,7 @@ func (s *alarmSite) edit(text string) {
 	s.must(applied(s.rules.Prepare(configOf(s.t, text))))
 }
 
-func (s *alarmSite) notify(_ context.Context, changes []rest.Alarm) error {
+func (s *alarmSite) notify(_ context.Context, changes []apitypes.Alarm) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, a := range changes {

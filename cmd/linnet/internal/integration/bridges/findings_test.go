@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // withTenantAlarms returns a rule r that has raised its alarm for n topics of tenant a, and then for ab/0.
@@ -55,7 +55,7 @@ func TestTenantCannotHideTheRuleAlarmsOfAnother(t *testing.T) {
 	t.Parallel()
 	all := withTenantAlarms(t, maxFindings+reservedFindings).Alarms()
 	has := func(subject string) bool {
-		return slices.ContainsFunc(all, func(a rest.Alarm) bool { return a.Subject == subject })
+		return slices.ContainsFunc(all, func(a apitypes.Alarm) bool { return a.Subject == subject })
 	}
 	if len(all) != maxFindings+2 || !has("r: ab/0") || !has("r") {
 		t.Errorf("have %d alarms, the other tenant's: %t, one for the limit: %t", len(all), has("r: ab/0"), has("r"))
@@ -86,7 +86,7 @@ func TestSilenceAlarmEndsWithItsFilter(t *testing.T) {
 			t.Fatalf("before the change: %+v", f.rules.Alarms())
 		}
 		f.load("", "{name: r, filters: [dead, "+long+"], silence: 5s, to: [{alarm: silent}]}")
-		if all := f.rules.Alarms(); len(all) != 2 || slices.ContainsFunc(all, func(a rest.Alarm) bool { return a.Subject == "r: retired" }) {
+		if all := f.rules.Alarms(); len(all) != 2 || slices.ContainsFunc(all, func(a apitypes.Alarm) bool { return a.Subject == "r: retired" }) {
 			t.Errorf("after the change: %+v", all)
 		}
 		f.load("", "{name: r, filters: [+], silence: 5s, to: [{alarm: silent}]}")

@@ -7,7 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // lagLimit is how long a target may take for the messages that are queued.
@@ -50,15 +50,15 @@ func (l lag) isBehind() bool {
 }
 
 // LagAlarms reports the targets of bridges and rules that work, but too slowly. The result is not safe for concurrent use.
-func LagAlarms(set *Set, rs *Rules) func() []rest.Alarm {
+func LagAlarms(set *Set, rs *Rules) func() []apitypes.Alarm {
 	var lags map[string]lag
-	return func() (all []rest.Alarm) {
+	return func() (all []apitypes.Alarm) {
 		before := lags
 		lags = map[string]lag{}
 		check := func(s bridge.Status, alarm, target string) {
 			lags[s.Name] = before[s.Name].after(&s)
 			if lags[s.Name].isBehind() {
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: alarm, Subject: strings.TrimPrefix(s.Name, rules.NamePrefix),
 					Text: fmt.Sprintf("%s is more than a minute behind (%d queued)", target, s.Waiting),
 					Help: "if the queue is not shrinking, speed up the target or its network, send larger batches, or forward fewer messages",

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const lossAlarmTime = 5 * time.Minute // as for the other reasons of messages_lost
@@ -18,12 +18,12 @@ type newStore struct {
 	lastLoss   atomic.Pointer[time.Time]
 }
 
-func (s *newStore) alarms() []rest.Alarm {
+func (s *newStore) alarms() []apitypes.Alarm {
 	last := s.lastLoss.Load()
 	if last == nil || time.Since(*last) >= lossAlarmTime {
 		return nil
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "messages_lost", Subject: "no_subscriber",
 		Text: fmt.Sprintf("messages from a remote broker are lost (%d so far), because no client has subscribed to them since this broker started with a new store", s.lost.Load()),
 		Help: "linnet bridges shows which bridge has dropped them; publish them again when their devices are back",

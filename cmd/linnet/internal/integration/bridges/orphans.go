@@ -7,14 +7,14 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // OrphanAlarms returns an alarm source for the queues that have messages, but no running bridge, rule or webhook.
-func (dlq Refused) OrphanAlarms() func() []rest.Alarm {
+func (dlq Refused) OrphanAlarms() func() []apitypes.Alarm {
 	var queues []string
 	scanned := int64(-1)
-	return func() (all []rest.Alarm) {
+	return func() (all []apitypes.Alarm) {
 		// A scan visits all sessions, so it is repeated only after a queue has lost its owner.
 		if n := dlq.removals(); n != scanned {
 			queues, scanned = storedQueues(dlq.Server), n
@@ -55,12 +55,12 @@ func storedQueues(server *mqtt.Server) (names []string) {
 	}
 }
 
-func orphanAlarm(name string, messages int) rest.Alarm {
+func orphanAlarm(name string, messages int) apitypes.Alarm {
 	remedy := "configure the bridge or rule under its old name again"
 	if own, ok := strings.CutPrefix(name, webhookPrefix); ok {
 		remedy = fmt.Sprintf("set name: %q on the webhook that should get them", own)
 	}
-	return rest.Alarm{
+	return apitypes.Alarm{
 		Name: "orphaned_queue", Subject: name, Text: fmt.Sprintf("%s is no longer configured, but its queue is not empty (%d undelivered)", name, messages),
 		Help: fmt.Sprintf("to deliver the messages, %s. To discard them, run: linnet sessions delete %s%s", remedy, bridge.SessionPrefix, name),
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt/ruleview"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -67,7 +66,7 @@ func (p *Previewer) addPlaceholders(template string) {
 }
 
 // Output returns what the bridge would send for a message.
-func (p *Previewer) Output(written *rest.RuleMessage) apitypes.BridgeOutput {
+func (p *Previewer) Output(written *apitypes.RuleMessage) apitypes.BridgeOutput {
 	out := apitypes.BridgeOutput{Parts: []apitypes.NamedValue{}, Placeholders: []apitypes.NamedValue{}}
 	m, err := ruleview.Message(written, time.Now())
 	switch {
@@ -115,8 +114,8 @@ type lastMessage struct {
 func (l *lastMessage) Send(m *bridge.Message, _ func(error)) { l.message = m }
 
 // Samples returns recent messages that match the filters, oldest first, as for the dry run of a rule.
-func (rs *Rules) Samples(ctx context.Context, filters []string, listenSeconds int) (all []rest.RuleMessage) {
-	outcomes := rs.Trial(ctx, rest.RuleTrial{Rule: map[string]any{"filters": filters}, Listen: listenSeconds}).Outcomes
+func (rs *Rules) Samples(ctx context.Context, filters []string, listenSeconds int) (all []apitypes.RuleMessage) {
+	outcomes := rs.Trial(ctx, apitypes.RuleTrial{Rule: map[string]any{"filters": filters}, Listen: listenSeconds}).Outcomes
 	for i := range outcomes {
 		all = append(all, outcomes[i].Message)
 	}

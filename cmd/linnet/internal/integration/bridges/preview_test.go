@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/payload"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -40,7 +40,7 @@ func TestPreviewOfEachTarget(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range []rest.RuleMessage{{Topic: "s/a", Payload: `{"t":21}`}, {Topic: "s/a", Payload: "\xa1\x61t\x15", ContentType: "application/cbor"}} {
+		for _, m := range []apitypes.RuleMessage{{Topic: "s/a", Payload: `{"t":21}`}, {Topic: "s/a", Payload: "\xa1\x61t\x15", ContentType: "application/cbor"}} {
 			if got := fmt.Sprint(p.Output(&m)); !strings.Contains(got, want) {
 				t.Errorf("%s: got %s, want %s", settings, got, want)
 			}
@@ -74,7 +74,7 @@ func TestSendTest(t *testing.T) {
 		`mqtt: {addresses: ['mqtt://CLOSED'], topics: [{filter: a, direction: in}]}`: "only receives",
 	} {
 		b := configOf(t, "bridges: [{name: b, "+addresses.Replace(settings)+"}]").Bridges[0]
-		if _, err := set.SendTest(ctx, b, &rest.RuleMessage{Topic: "a"}); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := set.SendTest(ctx, b, &apitypes.RuleMessage{Topic: "a"}); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", settings, err, want)
 		}
 	}
@@ -100,7 +100,7 @@ func TestSendTestWithSavedSettings(t *testing.T) {
 	}
 	b, _, err := tester.bridgeFor(&testMessageRequest{Replaces: "b"})
 	if err == nil {
-		_, err = tester.Bridges.SendTest(t.Context(), b, &rest.RuleMessage{Topic: "a"})
+		_, err = tester.Bridges.SendTest(t.Context(), b, &apitypes.RuleMessage{Topic: "a"})
 	}
 	if err != nil {
 		t.Error(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Refused exposes the dead-letter queues of bridges, rules and webhooks.
@@ -68,7 +69,7 @@ func (dlq Refused) including(name string) (rest.Refused, error) {
 }
 
 // Counts implements rest.Refused.
-func (dlq Refused) Counts() []rest.RefusedCount {
+func (dlq Refused) Counts() []apitypes.RefusedCount {
 	counts := dlq.current().Counts()
 	running := make([]string, len(counts))
 	for i, c := range counts {
@@ -106,7 +107,10 @@ func (dlq Refused) Delete(ctx context.Context, name string, ids []uint64) (int, 
 }
 
 // Manage adds the dead-letter queues to the management API's options.
-func (dlq Refused) Manage(o *rest.Options) { o.Refused = dlq }
+func (dlq Refused) Manage(o *rest.Options) {
+	o.Refused = dlq
+	o.Webhooks = dlq.ListWebhooks
+}
 
 var (
 	refusedMessages  = prometheus.NewDesc("linnet_bridge_refused_messages", "Messages in the dead-letter queue of a bridge.", []string{"bridge"}, nil)

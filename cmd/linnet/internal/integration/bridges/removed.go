@@ -9,7 +9,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // notebookLister is a store that can list its notebooks.
@@ -25,7 +25,7 @@ type RemovedQueues struct {
 	mu      sync.Mutex
 	valid   bool
 	running []string // the names that found excludes
-	found   []rest.RefusedCount
+	found   []apitypes.RefusedCount
 }
 
 // Invalidate discards the cached result.
@@ -35,7 +35,7 @@ func (r *RemovedQueues) Invalidate() {
 	r.valid = false
 }
 
-func (r *RemovedQueues) counts(server *mqtt.Server, running []string) []rest.RefusedCount {
+func (r *RemovedQueues) counts(server *mqtt.Server, running []string) []apitypes.RefusedCount {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.valid || !slices.Equal(running, r.running) {
@@ -48,7 +48,7 @@ func (r *RemovedQueues) counts(server *mqtt.Server, running []string) []rest.Ref
 	return r.found
 }
 
-func countRemoved(server *mqtt.Server, running []string) (all []rest.RefusedCount, err error) {
+func countRemoved(server *mqtt.Server, running []string) (all []apitypes.RefusedCount, err error) {
 	store, ok := server.Options().Store.(notebookLister)
 	if !ok {
 		return nil, nil
@@ -65,7 +65,7 @@ func countRemoved(server *mqtt.Server, running []string) (all []rest.RefusedCoun
 			return all, err
 		case found:
 			s := b.Status()
-			all = append(all, rest.RefusedCount{Name: name, Messages: s.Refused, Bytes: s.RefusedBytes, Removed: true})
+			all = append(all, apitypes.RefusedCount{Name: name, Messages: s.Refused, Bytes: s.RefusedBytes, Removed: true})
 		}
 	}
 	return all, err

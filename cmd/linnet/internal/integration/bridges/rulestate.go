@@ -6,14 +6,14 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt/ruleview"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // List implements rest.Rules.
-func (rs *Rules) List() []rest.Rule {
-	list := []rest.Rule{}
+func (rs *Rules) List() []apitypes.Rule {
+	list := []apitypes.Rule{}
 	for _, r := range rs.running() {
 		one := viewOf(&r.config, rs.trialSources).State(r.hook)
 		one.To = targetsOf(&r.config)
@@ -28,11 +28,11 @@ func (rs *Rules) List() []rest.Rule {
 	return list
 }
 
-func targetsOf(r *config.Rule) []rest.RuleTarget {
-	all := make([]rest.RuleTarget, len(r.To))
+func targetsOf(r *config.Rule) []apitypes.RuleTarget {
+	all := make([]apitypes.RuleTarget, len(r.To))
 	for i := range r.To {
 		t := &r.To[i]
-		all[i] = rest.RuleTarget{Publish: t.Publish, Bridge: t.Bridge, Topic: t.Topic, Key: t.Key, Payload: t.Payload, Alarm: t.Alarm}
+		all[i] = apitypes.RuleTarget{Publish: t.Publish, Bridge: t.Bridge, Topic: t.Topic, Key: t.Key, Payload: t.Payload, Alarm: t.Alarm}
 		if t.Publish != "" { // a bridge has its own QoS and retain settings
 			all[i].QoS, all[i].Retain = t.QoS, t.Retain
 		}
@@ -46,7 +46,7 @@ func viewOf(r *config.Rule, sources *rules.Sources) *ruleview.Rule {
 	if len(r.To) == 0 { // a rule in a dry run may have no targets
 		return view
 	}
-	view.Outputs = func(m *bridge.Message) (all []rest.RuleOutput, failure error) {
+	view.Outputs = func(m *bridge.Message) (all []apitypes.RuleOutput, failure error) {
 		for i := range r.To {
 			if output, err := outputOf(r, &r.To[i], m, sources); err != nil {
 				failure = err
@@ -60,28 +60,28 @@ func viewOf(r *config.Rule, sources *rules.Sources) *ruleview.Rule {
 }
 
 // outputOf is what a target of a rule gets for a message.
-func outputOf(r *config.Rule, t *config.RuleTarget, m *bridge.Message, sources *rules.Sources) (rest.RuleOutput, error) {
+func outputOf(r *config.Rule, t *config.RuleTarget, m *bridge.Message, sources *rules.Sources) (apitypes.RuleOutput, error) {
 	if t.Bridge+t.Alarm != "" {
 		w, err := rules.NewRewriter(nil, t.Topic, cmp.Or(t.Alarm, t.Payload))
 		if err != nil {
-			return rest.RuleOutput{}, err
+			return apitypes.RuleOutput{}, err
 		}
 		w.Origin = originOf(r, sources)
 		changed, err := w.Rewrite(m)
 		if err != nil {
-			return rest.RuleOutput{}, err
+			return apitypes.RuleOutput{}, err
 		}
-		return rest.RuleOutput{Bridge: t.Bridge, Alarm: t.Alarm != "", Topic: changed.Topic, Payload: ruleview.Readable(changed.Payload)}, nil
+		return apitypes.RuleOutput{Bridge: t.Bridge, Alarm: t.Alarm != "", Topic: changed.Topic, Payload: ruleview.Readable(changed.Payload)}, nil
 	}
 	to, err := rulePublisher(r, t, sources)
 	if err != nil {
-		return rest.RuleOutput{}, err
+		return apitypes.RuleOutput{}, err
 	}
 	pk, err := to.Packet(m)
 	if err != nil {
-		return rest.RuleOutput{}, err
+		return apitypes.RuleOutput{}, err
 	}
-	return rest.RuleOutput{Topic: pk.Topic, Payload: ruleview.Readable(pk.Payload), QoS: pk.QoS, Retain: pk.Retain}, nil
+	return apitypes.RuleOutput{Topic: pk.Topic, Payload: ruleview.Readable(pk.Payload), QoS: pk.QoS, Retain: pk.Retain}, nil
 }
 
 var _ rest.Rules = (*Rules)(nil)
@@ -89,5 +89,5 @@ var _ rest.Rules = (*Rules)(nil)
 // Manage adds the rules to the management API's options.
 func (rs *Rules) Manage(o *rest.Options) {
 	o.Rules = rs
-	restext.AddRoutes(o, "node", rs.findings.addRoutes)
+	o.AddRoutes("node", rs.findings.addRoutes)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt/ruleview"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -83,12 +84,12 @@ func (t *trial) filters() []string { return slices.Concat(t.config.Filters, t.Wa
 
 // run evaluates the rule for the messages, and then advances its clock. If others is set, messages that do
 // not match its filters also get an outcome.
-func (t *trial) run(messages []*bridge.Message, others bool) []rest.RuleOutcome {
+func (t *trial) run(messages []*bridge.Message, others bool) []apitypes.RuleOutcome {
 	return viewOf(t.config, t.sources).Try(t.Trial, messages, others)
 }
 
 // messagesOf returns messages that a user has written.
-func messagesOf(written []rest.RuleMessage) (all []*bridge.Message, err error) {
+func messagesOf(written []apitypes.RuleMessage) (all []*bridge.Message, err error) {
 	at := time.Now()
 	for i := range written {
 		m, err := ruleview.Message(&written[i], at)
@@ -102,17 +103,17 @@ func messagesOf(written []rest.RuleMessage) (all []*bridge.Message, err error) {
 }
 
 // Try reports what each running rule does with a message.
-func (rs *Rules) Try(m rest.RuleMessage) []rest.RuleOutcome {
-	outcomes := rs.Trial(context.Background(), rest.RuleTrial{Messages: []rest.RuleMessage{m}}).Outcomes
-	return slices.CompactFunc(outcomes, func(a, b rest.RuleOutcome) bool { return a.Rule == b.Rule })
+func (rs *Rules) Try(m apitypes.RuleMessage) []apitypes.RuleOutcome {
+	outcomes := rs.Trial(context.Background(), apitypes.RuleTrial{Messages: []apitypes.RuleMessage{m}}).Outcomes
+	return slices.CompactFunc(outcomes, func(a, b apitypes.RuleOutcome) bool { return a.Rule == b.Rule })
 }
 
 // Trial implements rest.RuleTrier.
-func (rs *Rules) Trial(ctx context.Context, request rest.RuleTrial) (result rest.RuleTrialResult) {
+func (rs *Rules) Trial(ctx context.Context, request apitypes.RuleTrial) (result apitypes.RuleTrialResult) {
 	all, alone, err := rs.trialsOf(&request)
 	given, unread := messagesOf(request.Messages)
 	if err = errors.Join(err, unread); err != nil {
-		return rest.RuleTrialResult{Mistakes: toRESTErrors(err, alone)}
+		return apitypes.RuleTrialResult{Mistakes: toRESTErrors(err, alone)}
 	}
 	if given == nil {
 		rs.collectSamples(ctx, all, time.Duration(request.Listen)*time.Second)
@@ -127,7 +128,7 @@ func (rs *Rules) Trial(ctx context.Context, request rest.RuleTrial) (result rest
 }
 
 // trialsOf compiles the requested rules. alone reports whether the request itself contained a single rule.
-func (rs *Rules) trialsOf(request *rest.RuleTrial) (all []*trial, alone bool, err error) {
+func (rs *Rules) trialsOf(request *apitypes.RuleTrial) (all []*trial, alone bool, err error) {
 	cfg, text := rs.config.Load(), []byte(request.YAML)
 	chosen := func(r *config.Rule) bool { return r.Name == request.Name || request.Name == "" && r.Enabled }
 	if request.Rule != nil {
@@ -155,16 +156,16 @@ func hasRule(cfg *config.Config, name string) error {
 	return nil
 }
 
-func toRESTErrors(err error, alone bool) (all []rest.RuleMistake) {
+func toRESTErrors(err error, alone bool) (all []apitypes.RuleMistake) {
 	problems, ok := errors.AsType[config.Problems](err)
 	if !ok {
-		return []rest.RuleMistake{{Message: err.Error()}}
+		return []apitypes.RuleMistake{{Message: err.Error()}}
 	}
 	for _, p := range problems {
 		if key, ok := strings.CutPrefix(p.Key, "rules[0]"); ok && alone {
 			p.Key = strings.TrimPrefix(key, ".")
 		}
-		all = append(all, rest.RuleMistake{Key: p.Key, Message: p.Text})
+		all = append(all, apitypes.RuleMistake{Key: p.Key, Message: p.Text})
 	}
 	return all
 }
@@ -274,7 +275,7 @@ func (l *sampler) OnPublished(c *mqtt.Client, pk *packets.Publish) {
 
 // TryRules does a dry run of a valid configuration's rules, or of the named rule, on the messages that the
 // function returns for their filters. It reads the configuration's tables.
-func TryRules(cfg *config.Config, name string, messages func(filters []string) ([]rest.RuleMessage, error)) (outcomes []rest.RuleOutcome, err error) {
+func TryRules(cfg *config.Config, name string, messages func(filters []string) ([]apitypes.RuleMessage, error)) (outcomes []apitypes.RuleOutcome, err error) {
 	choices, err := cfg.PayloadChoices()
 	set := newRules(new(payload.Decoder), slog.New(slog.DiscardHandler))
 	set.decoder.Choose(choices)

@@ -7,13 +7,14 @@ import (
 
 	"github.com/linnetmq/linnet/internal/quote"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // List implements rest.Sources.
-func (ss *Sources) List() (list []rest.Source) {
+func (ss *Sources) List() (list []apitypes.Source) {
 	for _, running := range ss.running() {
 		s := running.hook.Status()
-		list = append(list, rest.Source{
+		list = append(list, apitypes.Source{
 			Name: s.Name, Kind: running.config.Kind(), Connected: s.Connected, Since: s.Since, Blocked: s.Blocked, Behind: s.Behind,
 			Received: s.Received, Repeated: s.Repeated, Refused: s.Refused, Expired: s.Expired, Denied: s.Denied,
 			LastError: s.LastError, LastErrorAt: s.LastErrorAt,
@@ -26,10 +27,10 @@ func (ss *Sources) List() (list []rest.Source) {
 func (ss *Sources) Manage(o *rest.Options) { o.Sources = ss }
 
 // Alarms reports sources that are not taking in messages.
-func (ss *Sources) Alarms() (all []rest.Alarm) {
+func (ss *Sources) Alarms() (all []apitypes.Alarm) {
 	for _, s := range ss.List() {
 		if !s.Connected && s.LastError != "" {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "source", Subject: s.Name, Text: fmt.Sprintf("source %s is not receiving records: %s", s.Name, quote.Omit(s.LastError)),
 				Help: "the source resumes automatically when the cause is fixed; linnet sources shows its lag",
 			})

@@ -8,11 +8,12 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // List implements rest.Bridges.
-func (set *Set) List() []rest.Bridge {
-	list := []rest.Bridge{}
+func (set *Set) List() []apitypes.Bridge {
+	list := []apitypes.Bridge{}
 	for _, b := range set.running() {
 		one, q := adapt.Bridges(b.hook).List()[0], &b.config.Queue
 		one.Target, one.WaitingMaximum, one.WaitingBytesMaximum = b.config.Target(), q.MaximumMessages, q.MaximumBytes
@@ -45,29 +46,29 @@ func (set *Set) Resume(name string) error {
 
 // Try reconnects with the current secrets, and waits until the target has accepted a waiting message, or
 // there is a reason why not.
-func (set *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error) {
+func (set *Set) Try(ctx context.Context, name string) (apitypes.BridgeAttempt, error) {
 	b := set.named(name)
 	if b == nil {
-		return rest.BridgeAttempt{}, rest.ErrNoBridge
+		return apitypes.BridgeAttempt{}, rest.ErrNoBridge
 	}
 	began, before := time.Now(), b.hook.Status()
 	if isIdle(&b.config, &before) {
-		return rest.BridgeAttempt{Error: "a bridge with start: lazy connects only when it has messages to send, and its queue is empty"}, nil
+		return apitypes.BridgeAttempt{Error: "a bridge with start: lazy connects only when it has messages to send, and its queue is empty"}, nil
 	}
 	if !isWorking(before) {
 		if err := set.reconnect(name); err != nil {
-			return rest.BridgeAttempt{Error: err.Error()}, nil
+			return apitypes.BridgeAttempt{Error: err.Error()}, nil
 		}
 	}
 	if b.config.Target() == "http" && (before.Waiting == 0 || before.Paused) { // no request will be sent
 		if err := checkPort(ctx, &b.config.HTTP); err != nil {
-			return rest.BridgeAttempt{Error: err.Error(), Seconds: time.Since(began).Seconds()}, nil
+			return apitypes.BridgeAttempt{Error: err.Error(), Seconds: time.Since(began).Seconds()}, nil
 		}
 	}
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
 	for {
-		attempt, s := rest.BridgeAttempt{Seconds: time.Since(began).Seconds()}, b.hook.Status()
+		attempt, s := apitypes.BridgeAttempt{Seconds: time.Since(began).Seconds()}, b.hook.Status()
 		moved := before.Waiting == 0 || s.Paused || s.Waiting < before.Waiting || s.Forwarded > before.Forwarded
 		switch {
 		case isWorking(s) && moved:

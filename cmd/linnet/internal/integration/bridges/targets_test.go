@@ -10,13 +10,13 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Whatever lists the kinds of bridges knows those of the configuration, and no others.
 func TestKindsAreKnownEverywhere(t *testing.T) {
 	t.Parallel()
-	target, _ := reflect.TypeFor[rest.Bridge]().FieldByName("Target")
+	target, _ := reflect.TypeFor[apitypes.Bridge]().FieldByName("Target")
 	page, err := os.ReadFile("../../../../../dashboard/static/pages/bridges.js")
 	if err != nil {
 		t.Fatal(err)

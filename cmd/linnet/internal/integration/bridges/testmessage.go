@@ -10,13 +10,13 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt/ruleview"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // SendTest sends one message to the target of a bridge that need not be running, and describes what it has verified. It
 // uses its own connection and stops at the first reported failure. The message is neither retained nor published locally.
-func (set *Set) SendTest(ctx context.Context, b config.Bridge, written *rest.RuleMessage) (verified string, err error) {
+func (set *Set) SendTest(ctx context.Context, b config.Bridge, written *apitypes.RuleMessage) (verified string, err error) {
 	m, err := ruleview.Message(written, time.Now())
 	if err != nil {
 		return "", err

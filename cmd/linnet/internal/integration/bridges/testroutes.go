@@ -10,7 +10,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -18,7 +17,7 @@ import (
 // Tester previews bridges that need not be saved, and sends test messages.
 type Tester struct {
 	// Draft validates a change as saving would, and returns the bridge with its saved secrets.
-	Draft func(restext.EntryChange) (config.Bridge, error)
+	Draft func(rest.EntryChange) (config.Bridge, error)
 	// MaySend returns an error if the API must not send messages with settings of its own.
 	MaySend func() error
 	Bridges *Set
@@ -27,12 +26,12 @@ type Tester struct {
 
 type testAPI struct {
 	Tester
-	host restext.Host
+	host rest.Host
 }
 
 // Manage adds the operations to the API's options.
 func (t Tester) Manage(o *rest.Options) {
-	restext.AddRoutes(o, "bridges", func(h restext.Host) {
+	o.AddRoutes("bridges", func(h rest.Host) {
 		a := &testAPI{t, h}
 		huma.Register(h.API, a.operation("previewBridge", "/config/bridges/preview", "Show what a bridge would send, without saving it or connecting"), a.preview)
 		huma.Register(h.API, a.operation("sendTestMessage", "/config/bridges/send", "Send one message to the target of a bridge, without saving the bridge"), a.send)
@@ -49,10 +48,10 @@ type body[T any] struct{ Body T }
 
 func draftProblem(err error) error {
 	switch {
-	case errors.Is(err, restext.ErrNoEntry):
+	case errors.Is(err, rest.ErrNoEntry):
 		return huma.Error404NotFound(err.Error())
-	case errors.Is(err, restext.ErrBadEntry):
-		return restext.Invalid(err)
+	case errors.Is(err, rest.ErrBadEntry):
+		return rest.Invalid(err)
 	}
 	return huma.Error409Conflict(err.Error())
 }
@@ -65,28 +64,28 @@ type BridgeDraft struct {
 
 type bridgePreviewRequest struct {
 	BridgeDraft
-	Message *rest.RuleMessage `json:"message,omitempty" doc:"Default: the latest matching message that is retained, was seen by a rule, or arrives within listen_seconds."`
-	Listen  int               `json:"listen_seconds,omitempty" minimum:"0" maximum:"8"`
+	Message *apitypes.RuleMessage `json:"message,omitempty" doc:"Default: the latest matching message that is retained, was seen by a rule, or arrives within listen_seconds."`
+	Listen  int                   `json:"listen_seconds,omitempty" minimum:"0" maximum:"8"`
 }
 
 type bridgePreview struct {
 	Filters []string               `json:"filters" nullable:"false" doc:"The topic filters whose messages the bridge forwards."`
-	Message *rest.RuleMessage      `json:"message,omitempty" doc:"Omitted, as is output, if no message was found."`
+	Message *apitypes.RuleMessage  `json:"message,omitempty" doc:"Omitted, as is output, if no message was found."`
 	Output  *apitypes.BridgeOutput `json:"output,omitempty"`
 }
 
 func (a *testAPI) preview(ctx context.Context, in *body[bridgePreviewRequest]) (*body[bridgePreview], error) {
 	a.host.SkipAudit(ctx)
-	b, err := a.Draft(restext.EntryChange{Name: in.Body.Replaces, Text: in.Body.Text})
+	b, err := a.Draft(rest.EntryChange{Name: in.Body.Replaces, Text: in.Body.Text})
 	if err != nil {
 		return nil, draftProblem(err)
 	}
 	if b, err = b.WithoutSavedSecrets(in.Body.Text); err != nil {
-		return nil, restext.Invalid(err)
+		return nil, rest.Invalid(err)
 	}
 	p, err := a.Bridges.NewPreviewer(&b)
 	if err != nil {
-		return nil, restext.Invalid(err)
+		return nil, rest.Invalid(err)
 	}
 	out := bridgePreview{Filters: append([]string{}, p.Filters...), Message: in.Body.Message}
 	if out.Message == nil && len(p.Filters) > 0 {
@@ -101,14 +100,14 @@ func (a *testAPI) preview(ctx context.Context, in *body[bridgePreviewRequest]) (
 }
 
 type testMessageRequest struct {
-	Text     string           `json:"text,omitempty" maxLength:"65536" doc:"The bridge in YAML. Omit to use the saved settings, which may name files."`
-	Replaces string           `json:"replaces,omitempty" maxLength:"64" doc:"The name of the saved bridge. Omit for a new one."`
-	Message  rest.RuleMessage `json:"message"`
+	Text     string               `json:"text,omitempty" maxLength:"65536" doc:"The bridge in YAML. Omit to use the saved settings, which may name files."`
+	Replaces string               `json:"replaces,omitempty" maxLength:"64" doc:"The name of the saved bridge. Omit for a new one."`
+	Message  apitypes.RuleMessage `json:"message"`
 }
 
 const sendTimeout = 20 * time.Second
 
-func (a *testAPI) send(ctx context.Context, in *body[testMessageRequest]) (*body[restext.ConfigEntryTest], error) {
+func (a *testAPI) send(ctx context.Context, in *body[testMessageRequest]) (*body[apitypes.ConfigEntryTest], error) {
 	if err := a.MaySend(); err != nil {
 		return nil, draftProblem(err)
 	}
@@ -123,7 +122,7 @@ func (a *testAPI) send(ctx context.Context, in *body[testMessageRequest]) (*body
 		detail = err.Error()
 	}
 	a.host.Audit(ctx, slog.String("bridge", b.Name), slog.String("settings", masked), slog.String("topic", in.Body.Message.Topic), slog.Bool("accepted", err == nil))
-	return &body[restext.ConfigEntryTest]{restext.ConfigEntryTest{OK: err == nil, Detail: detail}}, nil
+	return &body[apitypes.ConfigEntryTest]{apitypes.ConfigEntryTest{OK: err == nil, Detail: detail}}, nil
 }
 
 // bridgeFor returns the bridge that a test message is for, and the request's settings for the audit log.
@@ -135,11 +134,11 @@ func (t Tester) bridgeFor(in *testMessageRequest) (b config.Bridge, masked strin
 		}
 		return saved.config, "", nil
 	}
-	if b, err = t.Draft(restext.EntryChange{Name: in.Replaces, Text: in.Text}); err != nil {
+	if b, err = t.Draft(rest.EntryChange{Name: in.Replaces, Text: in.Text}); err != nil {
 		return b, "", draftProblem(err)
 	}
 	if masked, err = maskedBridge(in.Text); err != nil {
-		return b, "", restext.Invalid(err)
+		return b, "", rest.Invalid(err)
 	}
 	return b, masked, nil
 }

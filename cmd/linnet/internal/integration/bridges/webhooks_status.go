@@ -1,13 +1,12 @@
 package bridges
 
 import (
-	"github.com/linnetmq/linnet/internal/restext"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // ListWebhooks returns the status of the webhooks, which the management API lists along with the bridges.
-func (dlq Refused) ListWebhooks() (all []rest.Bridge) {
+func (dlq Refused) ListWebhooks() (all []apitypes.Bridge) {
 	for _, w := range dlq.Webhooks.running() {
 		status := adapt.Bridges(w.hook).List()[0]
 		status.Target = "http"
@@ -15,5 +14,3 @@ func (dlq Refused) ListWebhooks() (all []rest.Bridge) {
 	}
 	return all
 }
-
-var _ restext.WebhookLister[rest.Bridge] = Refused{}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -18,10 +18,10 @@ const (
 )
 
 // Alarms reports groups that are near a limit, cannot deliver, may lose messages, or wait for their tenant.
-func (set *Set) Alarms() (all []rest.Alarm) {
+func (set *Set) Alarms() (all []apitypes.Alarm) {
 	for _, d := range set.all() {
 		if d.group == nil {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "consumer_group_inactive", Subject: d.config.Name,
 				Text: fmt.Sprintf("consumer group %s keeps no messages, because its tenant %s does not exist", d.config.Name, d.config.Tenant),
 				Help: "create the tenant, or run linnet consumers delete " + d.config.Name,
@@ -38,7 +38,7 @@ func (set *Set) Alarms() (all []rest.Alarm) {
 }
 
 // limitAlarms warns before messages are dropped. tenantRoom is how many more bytes the group's tenant allows it.
-func limitAlarms(g *mqtt.ConsumerGroupInfo, tenantRoom int64) []rest.Alarm {
+func limitAlarms(g *mqtt.ConsumerGroupInfo, tenantRoom int64) []apitypes.Alarm {
 	o, limit, setting := &g.Options, g.Options.MaximumBytes, "queue.maximum_bytes"
 	if o.Tenant != "" && g.Bytes+tenantRoom < limit {
 		limit, setting = g.Bytes+tenantRoom, "the tenant's queued_bytes quota"
@@ -51,14 +51,14 @@ func limitAlarms(g *mqtt.ConsumerGroupInfo, tenantRoom int64) []rest.Alarm {
 	if used < nearLimit {
 		return nil
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "consumer_group_limit", Subject: g.Name, Critical: used >= 0.98,
 		Text: fmt.Sprintf("consumer group %s has reached %.0f%% of a limit, with %d messages queued: %s", g.Name, 100*min(1, used), g.Messages, state),
 		Help: "start more workers, or raise " + setting + "; linnet consumers status " + g.Name + " shows the workers",
 	}}
 }
 
-func stallAlarms(g *mqtt.ConsumerGroupInfo) []rest.Alarm {
+func stallAlarms(g *mqtt.ConsumerGroupInfo) []apitypes.Alarm {
 	var cause, help string
 	switch {
 	case g.DeadLetterErr != nil:
@@ -84,23 +84,23 @@ func stallAlarms(g *mqtt.ConsumerGroupInfo) []rest.Alarm {
 	default:
 		return nil
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "consumer_group_stalled", Subject: g.Name, Help: help,
 		Text: fmt.Sprintf("consumer group %s %s (%d queued, the oldest for %v)", g.Name, cause, g.Messages, g.OldestAge),
 	}}
 }
 
 // setupAlarms reports settings with which a group does not protect its workers' messages.
-func setupAlarms(g *mqtt.ConsumerGroupInfo) (all []rest.Alarm) {
+func setupAlarms(g *mqtt.ConsumerGroupInfo) (all []apitypes.Alarm) {
 	if len(g.OtherFilters) > 0 {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "consumer_group_mismatch", Subject: g.Name,
 			Text: fmt.Sprintf("consumer group %s has no worker, but clients subscribe to %.200q, which is not the group's subscription", g.Name, g.OtherFilters[0]),
 			Help: fmt.Sprintf("have the workers subscribe to exactly $share/%s/%s, or correct the group's filter or tenant", g.Name, g.Options.Filter),
 		})
 	}
 	if g.QoS0AtRisk && g.OldestAge >= stalledAfter {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "consumer_group_qos0", Subject: g.Name,
 			Text: fmt.Sprintf("the backlog of consumer group %s has QoS 0 messages, and a worker that fails can lose all of them", g.Name),
 			Help: "to turn on upgrade_qos, run linnet consumers set " + g.Name + " upgrade_qos=true",
@@ -110,10 +110,10 @@ func setupAlarms(g *mqtt.ConsumerGroupInfo) (all []rest.Alarm) {
 }
 
 // OrphanAlarms returns an alarm source for the queues that have messages, but no group.
-func (set *Set) OrphanAlarms() func() []rest.Alarm {
+func (set *Set) OrphanAlarms() func() []apitypes.Alarm {
 	var queues []string
 	scanned := -1
-	return func() (all []rest.Alarm) {
+	return func() (all []apitypes.Alarm) {
 		set.mu.Lock()
 		removals := set.removals
 		set.mu.Unlock()
@@ -127,7 +127,7 @@ func (set *Set) OrphanAlarms() func() []rest.Alarm {
 		for _, id := range queues {
 			if s, _ := set.server.Session(id); !owned[id] && s.Queued > 0 {
 				name := strings.TrimPrefix(id, mqtt.ConsumerGroupPrefix)
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: "orphaned_queue", Subject: strings.TrimPrefix(id, mqtt.CollectorPrefix),
 					Text: fmt.Sprintf("consumer group %s is no longer declared, but its queue is not empty (%d undelivered)", name, s.Queued),
 					Help: fmt.Sprintf("to deliver the messages, declare the group with its old name and filter again. To discard them, run: linnet sessions delete '%s'", id),

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -20,22 +20,22 @@ const (
 
 // ForSubscribers returns the active alarms as $SYS shows them: the first of each kind, without client IDs, topics and
 // payload values. One more entry counts the others.
-func ForSubscribers(active []rest.Alarm) []rest.Alarm {
-	shown, sample := []rest.Alarm{}, restext.AlarmSample{PerKind: restext.SummarizedAlarms}
-	var firstOmitted rest.Alarm
+func ForSubscribers(active []apitypes.Alarm) []apitypes.Alarm {
+	shown, sample := []apitypes.Alarm{}, rest.AlarmSample{PerKind: rest.SummarizedAlarms}
+	var firstOmitted apitypes.Alarm
 	for _, a := range active {
 		if !sample.Takes(kindOf(&a)) {
 			firstOmitted = cmp.Or(firstOmitted, a)
 			continue
 		}
-		a.Text = restext.RedactedAlarmText(a.Name, a.Subject, a.Text)
+		a.Text = rest.RedactedAlarmText(a.Name, a.Subject, a.Text)
 		if a.Client || a.Name == "rule_alarm" || a.Name == "silent_client" { // earlier releases stored that alarm without Client
 			a.Subject = ""
 		}
 		shown = append(shown, a)
 	}
 	if sample.Omitted > 0 {
-		shown = append(shown, rest.Alarm{Name: firstOmitted.Name, Critical: firstOmitted.Critical, Since: firstOmitted.Since, Text: sample.Remainder(), Help: "run linnet alarms"})
+		shown = append(shown, apitypes.Alarm{Name: firstOmitted.Name, Critical: firstOmitted.Critical, Since: firstOmitted.Since, Text: sample.Remainder(), Help: "run linnet alarms"})
 	}
 	return shown
 }
@@ -47,8 +47,8 @@ func cached(period time.Duration, scan Source) Source {
 
 func cachedFor(period func() time.Duration, scan Source) Source {
 	var scanned time.Time
-	var found []rest.Alarm
-	return func() []rest.Alarm {
+	var found []apitypes.Alarm
+	return func() []apitypes.Alarm {
 		if time.Since(scanned) >= period() {
 			scanned, found = time.Now(), scan()
 		}
@@ -97,10 +97,10 @@ func isNearlyFull(c *mqtt.SessionInfo) bool { return queueUsage(c) >= 0.8 }
 // Clients reports connected clients that have acknowledged nothing they received for a minute; if
 // there are many, those silent the longest.
 func Clients(s *mqtt.Server) Source {
-	return sessionScan(s, scanInterval, func() (all []rest.Alarm) {
+	return sessionScan(s, scanInterval, func() (all []apitypes.Alarm) {
 		for _, c := range firstSessions(s, mqtt.SessionsBySilence, new(true), isSilent) {
 			if isSilent(&c) {
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: "silent_client", Subject: c.ClientID, Client: true,
 					Text: fmt.Sprintf("a client has not acknowledged a message for %v: %d messages are in flight, %d are queued", c.Silence.Round(time.Second), c.Inflight, c.Queued),
 					Help: "check the client; if it is unresponsive, force it to reconnect with linnet clients disconnect",
@@ -116,7 +116,7 @@ func Clients(s *mqtt.Server) Source {
 func SlowSubscribers(s *mqtt.Server, limit func() time.Duration) Source {
 	var source Source
 	var current time.Duration
-	return func() []rest.Alarm {
+	return func() []apitypes.Alarm {
 		if next := limit(); next != current {
 			current, source = next, slowSubscribers(s, next)
 		}
@@ -127,7 +127,7 @@ func SlowSubscribers(s *mqtt.Server, limit func() time.Duration) Source {
 func slowSubscribers(s *mqtt.Server, limit time.Duration) Source {
 	var known map[string]queueProgress
 	var backlogs lostBacklogs
-	return sessionScan(s, min(scanInterval, limit), func() []rest.Alarm {
+	return sessionScan(s, min(scanInterval, limit), func() []apitypes.Alarm {
 		all := backlogs.check(s)
 		before := known
 		known = make(map[string]queueProgress)
@@ -143,7 +143,7 @@ func slowSubscribers(s *mqtt.Server, limit time.Duration) Source {
 				backlogs.lagging[c.ClientID] = c.ConnectedAt
 			}
 			if lag >= limit && !isSilent(&c) {
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: "slow_subscriber", Subject: c.ClientID, Client: true,
 					Text: fmt.Sprintf("a subscriber is at least %v behind: %d messages are in flight, %d are queued", lag.Round(time.Second), c.Inflight, c.Queued),
 					Help: "speed up the client, narrow its subscriptions, or spread the load with a shared subscription",
@@ -164,7 +164,7 @@ type lostBacklogs struct {
 }
 
 // check returns the alarm, if there is one, and empties lagging.
-func (b *lostBacklogs) check(s *mqtt.Server) []rest.Alarm {
+func (b *lostBacklogs) check(s *mqtt.Server) []apitypes.Alarm {
 	reason := mqtt.DropSessionEnded.String()
 	dropped := s.Stats().Dropped[reason]
 	for id, connected := range b.lagging {
@@ -178,7 +178,7 @@ func (b *lostBacklogs) check(s *mqtt.Server) []rest.Alarm {
 	if b.recent.update(b.events) == 0 {
 		return nil
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "messages_lost", Subject: reason, Text: "a slow subscriber recently lost its backlog because its session ended",
 		Help: "run linnet drops to see the client; speed it up, or give it a durable session",
 	}}
@@ -209,7 +209,7 @@ func (p *queueProgress) update(c *mqtt.SessionInfo, limit time.Duration) time.Du
 func Queues(s *mqtt.Server) Source {
 	// After a restart, the statistics that firstSessions relies on lack the stored queues until a scan has opened those.
 	scan := firstPage
-	return sessionScan(s, scanInterval, func() (all []rest.Alarm) {
+	return sessionScan(s, scanInterval, func() (all []apitypes.Alarm) {
 		longest := scan(s, mqtt.SessionsByQueued, nil, isNearlyFull)
 		scan = firstSessions
 		for _, c := range longest {
@@ -218,7 +218,7 @@ func Queues(s *mqtt.Server) Source {
 				limits = "the tenant's queued_bytes quota or " + limits
 			}
 			if isNearlyFull(&c) {
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: "queue_nearly_full", Subject: c.ClientID, Client: true,
 					Text: fmt.Sprintf("a client's queue is %.0f%% full, with %d messages", 100*min(1, queueUsage(&c)), c.Queued),
 					Help: "check the client, raise " + limits + ", or remove an unused session with linnet sessions delete" + sharedQueueAdvice(s, c.ClientID),

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 type fixedSessions int
@@ -16,7 +16,7 @@ func TestLargeFleetsAreScannedLessOften(t *testing.T) {
 	for sessions, want := range map[fixedSessions]int{0: 8, 250_000: 8, 500_000: 4, 1_000_000: 2} {
 		synctest.Test(t, func(t *testing.T) {
 			scans := 0
-			source := sessionScan(sessions, scanInterval, func() []rest.Alarm { scans++; return nil })
+			source := sessionScan(sessions, scanInterval, func() []apitypes.Alarm { scans++; return nil })
 			for range 8 {
 				source()
 				<-time.After(interval)

@@ -7,14 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestAlarmEndsAfterTheClockWasSetBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		since := time.Now().Add(72 * time.Hour)
-		for want, stored := range map[string]rest.Alarm{
+		for want, stored := range map[string]apitypes.Alarm{
 			"after an unknown time: warm": {Text: "warm", Since: since},
 			"after 1m0s: warm":            {Text: "warm", Since: since, Ended: since.Add(time.Minute)},
 		} {

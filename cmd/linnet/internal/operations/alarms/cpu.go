@@ -11,7 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/slowness"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // CPU detects a shortage of CPU time by how late a timer is served. That covers the broker's own load, other programs,
@@ -63,23 +63,23 @@ func (c *CPU) record(delay time.Duration) {
 }
 
 // Alarms is a Source.
-func (c *CPU) Alarms() []rest.Alarm {
+func (c *CPU) Alarms() []apitypes.Alarm {
 	if bits.OnesCount32(c.late.Load()) < lateSamples || slowness.IsIgnored() {
 		return nil
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "cpu_shortage", Text: "the broker is short of CPU time, which delays all clients",
 		Help: "check the CPU limit of its container or virtual machine, other programs on the host, and the load in linnet stats",
 	}}
 }
 
 // PauseAlarms is a Source that reports a recent long pause.
-func (c *CPU) PauseAlarms() []rest.Alarm {
+func (c *CPU) PauseAlarms() []apitypes.Alarm {
 	p := c.lastPause.Load()
 	if p == nil || time.Since(p.ended) >= recentPeriod || slowness.IsIgnored() {
 		return nil
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "host_paused",
 		Text: fmt.Sprintf("the broker did not run for %v until %s, so clients may have reconnected and their Wills may have been published",
 			p.length.Round(time.Second), p.ended.UTC().Format(time.DateTime+" MST")),

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const diskRemedy = "free up disk space, delete old backups, or lower the retention of message histories; when the disk is full, the broker refuses everything that it would have to store"
@@ -19,7 +19,7 @@ func diskAlarms(dir string, usage func(dir string) (vfs.DiskUsage, error)) Sourc
 	const lowest, highest = 96 << 20, 2 << 30 // thresholds; the store refuses writes at 64 MiB
 	var trend diskTrend
 	filling := false
-	return func() []rest.Alarm {
+	return func() []apitypes.Alarm {
 		disk, err := usage(dir)
 		if err != nil {
 			return nil
@@ -28,12 +28,12 @@ func diskAlarms(dir string, usage func(dir string) (vfs.DiskUsage, error)) Sourc
 		filling = hours < 24 || filling && hours < 36 // so that the alarm does not flap
 		switch {
 		case disk.AvailBytes < max(lowest, min(highest, disk.TotalBytes/10)):
-			return []rest.Alarm{{
+			return []apitypes.Alarm{{
 				Name: "disk_space", Subject: dir, Help: diskRemedy,
 				Text: fmt.Sprintf("only %s of %s is free on the disk that contains %s", size(disk.AvailBytes), size(disk.TotalBytes), dir),
 			}}
 		case filling:
-			return []rest.Alarm{{
+			return []apitypes.Alarm{{
 				Name: "disk_filling", Subject: dir, Help: diskRemedy,
 				Text: fmt.Sprintf("the disk that contains %s will be full in about %.0f h at the current rate; %s is free", dir, math.Ceil(hours), size(disk.AvailBytes)),
 			}}

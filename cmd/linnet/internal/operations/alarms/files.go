@@ -18,7 +18,7 @@ import (
 	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/textfile"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -204,37 +204,37 @@ func (f *Files) state() fileState {
 }
 
 // Alarms is a Source.
-func (f *Files) Alarms() (all []rest.Alarm) {
+func (f *Files) Alarms() (all []apitypes.Alarm) {
 	f.mu.Lock()
 	s, detached := f.found, f.detached
 	f.mu.Unlock()
 	_, stillFailed := f.Reloads()
 	switch {
 	case s.unmergeable:
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "file_invalid", Text: "the configuration file cannot be merged with the run-time changes, so its last good version is in effect",
 			Help: "run linnet config check to see why, or linnet config reset --to-files to apply the file as it is",
 		})
 	case s.invalid != "":
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "file_invalid", Text: "an invalid file is not in effect and would prevent the next start: " + s.invalid,
 			Help: "fix the error that the log and linnet config check show; until then, the previous version stays in effect",
 		})
 	case len(detached) > 0:
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "file_invalid", Text: "a mounted file was replaced on the host, but the broker still sees the old one: " + strings.Join(detached, ", "),
 			Help: "restart the container, and mount the file's directory instead of the file",
 		})
 	case s.reloadFailed && stillFailed:
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "reload_failed", Text: "the last reload failed, so the configuration on disk may not be in effect",
 			Help: "run linnet reload to try again and see the error",
 		})
 	case len(s.reload) > 0 && time.Since(s.reloadSince) >= reloadGrace:
-		all = append(all, rest.Alarm{Name: "reload_required", Text: "changed settings take effect after a reload: " + strings.Join(s.reload, ", "), Help: "run linnet reload"})
+		all = append(all, apitypes.Alarm{Name: "reload_required", Text: "changed settings take effect after a reload: " + strings.Join(s.reload, ", "), Help: "run linnet reload"})
 	}
 	if len(s.restart) > 0 {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "restart_required", Text: "changed settings take effect after a restart: " + strings.Join(s.restart, ", "),
 			Help: "run linnet reload --restart, which briefly disconnects all clients",
 		})

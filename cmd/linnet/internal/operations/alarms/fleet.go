@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const usualKey = "usual-connections"
@@ -211,12 +211,12 @@ func (f *Fleet) connectedDevices() (n int64) {
 	return n
 }
 
-func (f *Fleet) connectionAlarms() []rest.Alarm {
+func (f *Fleet) connectionAlarms() []apitypes.Alarm {
 	connected := f.connectedDevices()
 	all := f.connections.update(connected)
 	report := func(t *streaks, name, text, help string) {
 		if n := int64(len(t.find((*streak).isRepeating))); n >= manyFailures || isLargeShare(n, n+connected) {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: name, Critical: n > 1 && n >= connected, Text: fmt.Sprintf("%s (at least %d affected, %d connected)", text, n, connected),
 				Help: "run linnet connections --refused to see the reasons; " + help,
 			})
@@ -227,9 +227,9 @@ func (f *Fleet) connectionAlarms() []rest.Alarm {
 	return all
 }
 
-func (f *Fleet) violationAlarms() (all []rest.Alarm) {
+func (f *Fleet) violationAlarms() (all []apitypes.Alarm) {
 	for _, s := range f.violations.find((*streak).isRepeating) {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "client_errors", Subject: s.subject, Client: true, Text: fmt.Sprintf("the broker has disconnected a client %d times: %s", s.count, s.detail),
 			Help: "run linnet connections to see the details; fix the client, or raise the limit",
 		})

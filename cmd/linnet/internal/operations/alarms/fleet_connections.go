@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -45,7 +45,7 @@ func (t *connectionTrend) resume(usual int64, isRaised bool) {
 	}
 }
 
-func (t *connectionTrend) update(connected int64) []rest.Alarm {
+func (t *connectionTrend) update(connected int64) []apitypes.Alarm {
 	now, lost := time.Now(), t.lost.Load()
 	t.samples = slices.DeleteFunc(t.samples, func(s connectionSample) bool { return now.Sub(s.at) > steadyPeriod+fallPeriod })
 	t.samples = append(t.samples, connectionSample{now, connected, lost})
@@ -53,7 +53,7 @@ func (t *connectionTrend) update(connected int64) []rest.Alarm {
 		if now.Before(t.due) {
 			return nil
 		}
-		return []rest.Alarm{{
+		return []apitypes.Alarm{{
 			Name: fallAlarm, Text: fmt.Sprintf("the number of connected clients has fallen from %d to %d", usual, connected),
 			Help: "check the network between the clients and the broker; linnet connections shows how they disconnected",
 		}}

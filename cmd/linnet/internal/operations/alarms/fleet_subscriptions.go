@@ -9,7 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func subscriptionKey(c *mqtt.Client, filter string) key {
@@ -32,7 +32,7 @@ func (f *Fleet) OnSubscribed(c *mqtt.Client, pk *packets.Subscribe, codes []pack
 }
 
 // subscriptionAlarms reports refused clients, unless they are a small share of the filter's subscribers.
-func (f *Fleet) subscriptionAlarms() (all []rest.Alarm) {
+func (f *Fleet) subscriptionAlarms() (all []apitypes.Alarm) {
 	refused := f.subscriptions.find(func(s *streak) bool {
 		if c, ok := f.server.Client(s.subject); ok && !c.ConnectedAt().After(s.last) { // most clients do not try again
 			return time.Since(s.first) >= minDuration
@@ -61,8 +61,8 @@ func (f *Fleet) subscriptionAlarms() (all []rest.Alarm) {
 	return all
 }
 
-func subscriptionAlarm(clientID string) rest.Alarm {
-	return rest.Alarm{
+func subscriptionAlarm(clientID string) apitypes.Alarm {
+	return apitypes.Alarm{
 		Name: "subscription_refused", Subject: clientID, Client: true, Text: "a client is denied a subscription that used to work",
 		Help: "run linnet why with the client and one of its topics; after you fix the cause, the client may have to reconnect",
 	}

@@ -4,9 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -22,7 +21,7 @@ const (
 
 // entry is an alarm in the list, or a change of one in an outbox. Its JSON is a storage format.
 type entry struct {
-	rest.Alarm
+	apitypes.Alarm
 	Over    bool `json:"over,omitzero"`     // the problem has been gone for clearDelay
 	Returns int  `json:"returns,omitzero"`  // up to flapReturns
 	EndHeld bool `json:"end_held,omitzero"` // the alarm is over, but the channels have not been told
@@ -33,10 +32,10 @@ type entry struct {
 // identity is what the occurrences of an alarm have in common.
 type identity struct{ name, subject string }
 
-func identityOf(a *rest.Alarm) identity { return identity{a.Name, a.Subject} }
+func identityOf(a *apitypes.Alarm) identity { return identity{a.Name, a.Subject} }
 
 // reconcile updates the list from the problems found, and reports whether any alarm began or ended. l.mu must be held.
-func (l *List) reconcile(found []rest.Alarm, now time.Time) (changed bool) {
+func (l *List) reconcile(found []apitypes.Alarm, now time.Time) (changed bool) {
 	changed = l.applyMutes(now)
 	latest := make(map[identity]int, len(l.All))
 	for i := range l.All {
@@ -53,7 +52,7 @@ func (l *List) reconcile(found []rest.Alarm, now time.Time) (changed bool) {
 		alarm.EndReason, alarm.Ended = "", time.Time{}
 		i, known := latest[identityOf(&alarm)]
 		switch isNew := !known || l.All[i].Over; {
-		case isNew && reason == restext.AlarmWithdrawn:
+		case isNew && reason == apitypes.AlarmWithdrawn:
 			continue
 		case isNew:
 			previous := new(entry)
@@ -78,11 +77,11 @@ func (l *List) reconcile(found []rest.Alarm, now time.Time) (changed bool) {
 }
 
 // begin announces a new alarm, and returns its entry. previous is the alarm's last occurrence, or empty.
-func (l *List) begin(alarm rest.Alarm, previous *entry, now time.Time) entry {
+func (l *List) begin(alarm apitypes.Alarm, previous *entry, now time.Time) entry {
 	alarm.Since = now
 	l.log.Warn("alarm", "name", alarm.Name, "subject", alarm.Subject, "text", alarm.Text, "help", alarm.Help)
 	e := entry{Alarm: alarm}
-	if now.Sub(previous.Ended).Abs() < flapPeriod && endReason(&previous.Alarm) == restext.AlarmResolved {
+	if now.Sub(previous.Ended).Abs() < flapPeriod && endReason(&previous.Alarm) == apitypes.AlarmResolved {
 		e.Returns = min(previous.Returns+1, flapReturns)
 	}
 	isKnownAsActive := previous.EndHeld && previous.Returns == flapReturns && e.Returns == flapReturns
@@ -99,7 +98,7 @@ func (l *List) begin(alarm rest.Alarm, previous *entry, now time.Time) entry {
 }
 
 // update applies a new report to an alarm that is not over, and reports whether more than its wording has changed.
-func (l *List) update(e *entry, alarm rest.Alarm) (changed bool) {
+func (l *List) update(e *entry, alarm apitypes.Alarm) (changed bool) {
 	alarm.Since = e.Since
 	escalates := alarm.Critical && !e.Critical
 	if escalates {
@@ -118,7 +117,7 @@ func (l *List) advanceEnd(e *entry, now time.Time) (ended bool) {
 	if e.Ended.IsZero() {
 		e.Ended = now
 		if e.Name == "rule_alarm" && e.EndReason == "" { // its absence does not show that the problem is gone
-			e.EndReason = restext.AlarmWithdrawn
+			e.EndReason = apitypes.AlarmWithdrawn
 		}
 		return true
 	}
@@ -127,7 +126,7 @@ func (l *List) advanceEnd(e *entry, now time.Time) (ended bool) {
 		e.Over, e.EndHeld, l.unsaved = true, e.MutedUntil.IsZero(), true
 		l.log.Info("alarm cleared", "name", e.Name, "subject", e.Subject, "lasted", max(0, e.Ended.Sub(e.Since)).Round(time.Second), "reason", endReason(&e.Alarm))
 	}
-	if e.Returns < flapReturns || gone >= flapPeriod || endReason(&e.Alarm) != restext.AlarmResolved {
+	if e.Returns < flapReturns || gone >= flapPeriod || endReason(&e.Alarm) != apitypes.AlarmResolved {
 		l.releaseEnd(e)
 	}
 	return false

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // recentCounter tracks a counter of events that raise an alarm for a while after the last one.
@@ -37,10 +37,10 @@ func (r *recentCounter) update(value int64) int64 {
 func Delayed(stats func() mqtt.DelayedStats) Source {
 	var refused recentCounter
 	onTime := time.Now()
-	return func() (all []rest.Alarm) {
+	return func() (all []apitypes.Alarm) {
 		now := stats()
 		if n := refused.update(now.Refused); n > 0 {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "delayed_limit", Text: fmt.Sprintf("delayed messages were refused: %d recently, with %d pending", n, now.Messages),
 				Help: "see the log for the publisher and the limit; delete messages with linnet delayed delete, or raise the limit in the delayed settings",
 			})
@@ -49,7 +49,7 @@ func Delayed(stats func() mqtt.DelayedStats) Source {
 			onTime = time.Now()
 		}
 		if time.Since(onTime) >= time.Minute {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "delayed_overdue", Text: fmt.Sprintf("%d delayed messages are due but cannot be published yet", now.Postponed),
 				Help: `see the log message "delayed message postponed" for the reason, such as a full queue, a full store or an unreachable database`,
 			})
@@ -61,16 +61,16 @@ func Delayed(stats func() mqtt.DelayedStats) Source {
 // History reports requests that were refused for too many topics, and timestamps that are ahead of the clock.
 func History(stats func() mqtt.MessageHistoryStats) Source {
 	var refused recentCounter
-	return func() (all []rest.Alarm) {
+	return func() (all []apitypes.Alarm) {
 		now := stats()
 		if n := refused.update(now.Refused); n > 0 {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "history_limit", Text: fmt.Sprintf("%d requests for the latest messages per topic were refused because they matched too many topics", n),
 				Help: "use narrower filters, or raise limits.maximum_history_topics and limits.memory_budget",
 			})
 		}
 		if now.ClockLead > 2*time.Minute {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "history_clock", Text: fmt.Sprintf("timestamps of new messages in the message history are %v ahead of the system clock", now.ClockLead.Round(time.Minute)),
 				Help: "check the system time; if it is correct, the alarm clears when the clock catches up",
 			})
@@ -100,7 +100,7 @@ var lossCauses = []struct {
 // Losses reports recently lost messages, by reason. Deliveries that the ACL withholds are not lost.
 func Losses(stats func() *mqtt.Stats) Source {
 	recent, rates := make([]recentCounter, len(lossCauses)), make([]failureRate, len(lossCauses))
-	return func() (all []rest.Alarm) {
+	return func() (all []apitypes.Alarm) {
 		now := stats()
 		lost := now.Lost()
 		for i, cause := range lossCauses {
@@ -114,7 +114,7 @@ func Losses(stats func() *mqtt.Stats) Source {
 				n = recent[i].update(n)
 			}
 			if n > 0 {
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: "messages_lost", Subject: cause.reason.String(), Text: fmt.Sprintf("the broker recently dropped %s because %s", messages(n), cause.text),
 					Help: "run linnet drops to see the affected clients",
 				})
@@ -132,10 +132,10 @@ func quotaSubject(tenant string) string { return mqtt.DropTenantQuota.String() +
 // TenantLosses reports each tenant that has recently lost messages at a quota. tenants may be nil.
 func TenantLosses(tenants *mqtt.Tenants) Source {
 	if tenants == nil {
-		return func() []rest.Alarm { return nil }
+		return func() []apitypes.Alarm { return nil }
 	}
 	var known map[[2]string]recentCounter // by the tenant's ID and the quota
-	return cached(scanInterval, func() (all []rest.Alarm) {
+	return cached(scanInterval, func() (all []apitypes.Alarm) {
 		before := known
 		known = make(map[[2]string]recentCounter)
 		for _, t := range tenants.All() {
@@ -154,7 +154,7 @@ func TenantLosses(tenants *mqtt.Tenants) Source {
 				known[key] = counter
 			}
 			if lost > 0 {
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: "messages_lost", Subject: quotaSubject(t.Name()),
 					Text: fmt.Sprintf("the broker recently dropped %s because tenant %s had reached a quota: %s", messages(lost), t.Name(), strings.Join(reached, ", ")),
 					Help: "run linnet drops to see the affected clients, or raise the tenant's quota",
@@ -168,14 +168,14 @@ func TenantLosses(tenants *mqtt.Tenants) Source {
 // FailingRules reports rules that cannot be evaluated for a large share of their messages. counts returns the totals by rule.
 func FailingRules(counts func() (failed, matched map[string]int64)) Source {
 	var known map[string]failureRate
-	return func() (all []rest.Alarm) {
+	return func() (all []apitypes.Alarm) {
 		before := known
 		failed, matched := counts()
 		known = make(map[string]failureRate, len(failed))
 		for _, name := range slices.Sorted(maps.Keys(failed)) {
 			rate := before[name]
 			if n, of := rate.update(failed[name], matched[name]); n > 0 {
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: "rule_failing", Subject: name, Text: fmt.Sprintf("rule %s recently failed on %d of %s", name, n, messages(max(n, of))),
 					Help: "run linnet rules to see the error and an example",
 				})

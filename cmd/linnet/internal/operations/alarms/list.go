@@ -18,7 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 // Source returns the current problems. Name and Subject identify an alarm; the List sets its times.
 // An alarm with an EndReason reports a problem that was over at the time Ended, and may have begun since the last call.
 // A source repeats such a report for less than clearDelay.
-type Source func() []rest.Alarm
+type Source func() []apitypes.Alarm
 
 // Options are what a List needs besides its sources. Log must be set.
 type Options struct {
@@ -78,7 +78,7 @@ func New(o Options, sources ...Source) *List {
 
 // Watch polls every interval until stop is called. It calls changed with the unmuted active alarms, initially and on
 // every change, and notifies the channels of alarms that have begun or finally ended.
-func (l *List) Watch(changed func(active []rest.Alarm)) (stop func()) {
+func (l *List) Watch(changed func(active []apitypes.Alarm)) (stop func()) {
 	ctx, end := context.WithCancel(context.Background())
 	var watcher sync.WaitGroup
 	l.delivering.Lock()
@@ -114,7 +114,7 @@ func (l *List) Watch(changed func(active []rest.Alarm)) (stop func()) {
 }
 
 // current polls, and returns the active alarms and how often they have changed.
-func (l *List) current() (active []rest.Alarm, changes int) {
+func (l *List) current() (active []apitypes.Alarm, changes int) {
 	l.poll()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -154,7 +154,7 @@ func (l *List) poll() {
 }
 
 // enqueue queues an alarm change for all channels, unless the alarm is muted. l.mu must be held.
-func (l *List) enqueue(a rest.Alarm) {
+func (l *List) enqueue(a apitypes.Alarm) {
 	if l.unsaved = true; !a.MutedUntil.IsZero() {
 		return
 	}
@@ -166,7 +166,7 @@ func (l *List) enqueue(a rest.Alarm) {
 }
 
 // listed returns either the active or the ended alarms, in the order in which they began. l.mu is held.
-func (l *List) listed(last bool) (list []rest.Alarm) {
+func (l *List) listed(last bool) (list []apitypes.Alarm) {
 	for _, e := range l.All {
 		if e.Ended.IsZero() == last {
 			list = append(list, e.Alarm)
@@ -176,9 +176,9 @@ func (l *List) listed(last bool) (list []rest.Alarm) {
 }
 
 // active returns the active alarms, worst first. l.mu is held.
-func (l *List) active() []rest.Alarm {
+func (l *List) active() []apitypes.Alarm {
 	list := l.listed(true)
-	slices.SortStableFunc(list, func(a, b rest.Alarm) int {
+	slices.SortStableFunc(list, func(a, b apitypes.Alarm) int {
 		switch {
 		case a.Critical == b.Critical:
 			return 0
@@ -191,17 +191,17 @@ func (l *List) active() []rest.Alarm {
 }
 
 // Active implements rest.Alarms.
-func (l *List) Active() []rest.Alarm {
+func (l *List) Active() []apitypes.Alarm {
 	active, _ := l.current()
 	return active
 }
 
 // Past implements rest.Alarms.
-func (l *List) Past() []rest.Alarm {
+func (l *List) Past() []apitypes.Alarm {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	list := l.listed(false)
-	slices.SortStableFunc(list, func(a, b rest.Alarm) int { return b.Ended.Compare(a.Ended) })
+	slices.SortStableFunc(list, func(a, b apitypes.Alarm) int { return b.Ended.Compare(a.Ended) })
 	return list
 }
 

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // An alarm begins once, however often it is found, is gone at once when all is well, and is the
@@ -20,24 +20,24 @@ func TestAlarmsBeginAndEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		var wrong []rest.Alarm
-		l := New(Options{Log: slog.New(slog.NewJSONHandler(&log, nil))}, func() []rest.Alarm { return wrong })
+		var wrong []apitypes.Alarm
+		l := New(Options{Log: slog.New(slog.NewJSONHandler(&log, nil))}, func() []apitypes.Alarm { return wrong })
 		began := time.Now()
-		disk := rest.Alarm{Name: "disk", Text: "3 GB are free"}
+		disk := apitypes.Alarm{Name: "disk", Text: "3 GB are free"}
 		for i, step := range []struct {
 			after        time.Duration
-			wrong        []rest.Alarm
+			wrong        []apitypes.Alarm
 			active, past string
 		}{
 			{0, nil, "", ""},
-			{time.Minute, []rest.Alarm{disk}, "disk 1m0s", ""},
-			{time.Minute, []rest.Alarm{{Name: "disk", Text: "2 GB are free"}, {Name: "bridge", Subject: "a", Critical: true}}, "bridge a 2m0s, disk 1m0s", ""},
-			{time.Minute, []rest.Alarm{disk}, "disk 1m0s", "bridge a 2m0s-3m0s"},
+			{time.Minute, []apitypes.Alarm{disk}, "disk 1m0s", ""},
+			{time.Minute, []apitypes.Alarm{{Name: "disk", Text: "2 GB are free"}, {Name: "bridge", Subject: "a", Critical: true}}, "bridge a 2m0s, disk 1m0s", ""},
+			{time.Minute, []apitypes.Alarm{disk}, "disk 1m0s", "bridge a 2m0s-3m0s"},
 			{30 * time.Second, nil, "", "disk 1m0s-3m30s, bridge a 2m0s-3m0s"},
-			{30 * time.Second, []rest.Alarm{disk}, "disk 1m0s", "bridge a 2m0s-3m0s"},
+			{30 * time.Second, []apitypes.Alarm{disk}, "disk 1m0s", "bridge a 2m0s-3m0s"},
 			{30 * time.Second, nil, "", "disk 1m0s-4m30s, bridge a 2m0s-3m0s"},
 			{time.Minute, nil, "", "disk 1m0s-4m30s, bridge a 2m0s-3m0s"},
-			{time.Minute, []rest.Alarm{disk}, "disk 6m30s", "disk 1m0s-4m30s, bridge a 2m0s-3m0s"},
+			{time.Minute, []apitypes.Alarm{disk}, "disk 6m30s", "disk 1m0s-4m30s, bridge a 2m0s-3m0s"},
 		} {
 			<-time.After(step.after)
 			wrong = step.wrong
@@ -55,7 +55,7 @@ func TestAlarmsBeginAndEnd(t *testing.T) {
 }
 
 // told has the times of alarms as durations since began.
-func told(list []rest.Alarm, began time.Time) string {
+func told(list []apitypes.Alarm, began time.Time) string {
 	texts := make([]string, len(list))
 	for i, a := range list {
 		texts[i] = strings.TrimSpace(a.Name+" "+a.Subject) + " " + a.Since.Sub(began).String()
@@ -70,15 +70,15 @@ func told(list []rest.Alarm, began time.Time) string {
 func TestAlarmsAreWatched(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var wrong atomic.Pointer[[]rest.Alarm]
-		l := New(Options{Log: slog.New(slog.DiscardHandler)}, func() []rest.Alarm { return *wrong.Load() })
-		wrong.Store(new([]rest.Alarm))
+		var wrong atomic.Pointer[[]apitypes.Alarm]
+		l := New(Options{Log: slog.New(slog.DiscardHandler)}, func() []apitypes.Alarm { return *wrong.Load() })
+		wrong.Store(new([]apitypes.Alarm))
 		var heard []string
-		stop := l.Watch(func(active []rest.Alarm) {
+		stop := l.Watch(func(active []apitypes.Alarm) {
 			b, err := json.Marshal(active)
 			heard = append(heard, fmt.Sprint(len(active), len(b) > 0, err))
 		})
-		for _, now := range [][]rest.Alarm{nil, nil, {{Name: "disk"}}, {{Name: "disk"}}, {{Name: "disk"}, {Name: "memory"}}, {{Name: "disk", Critical: true}, {Name: "memory"}}, nil} {
+		for _, now := range [][]apitypes.Alarm{nil, nil, {{Name: "disk"}}, {{Name: "disk"}}, {{Name: "disk"}, {Name: "memory"}}, {{Name: "disk", Critical: true}, {Name: "memory"}}, nil} {
 			wrong.Store(&now)
 			<-time.After(2 * interval)
 		}
@@ -93,10 +93,10 @@ func TestAlarmsAreWatched(t *testing.T) {
 func TestQueryWaitsForFirstPoll(t *testing.T) {
 	t.Parallel()
 	polling, release := make(chan struct{}, 2), make(chan struct{})
-	l := New(Options{Log: slog.New(slog.DiscardHandler)}, func() []rest.Alarm {
+	l := New(Options{Log: slog.New(slog.DiscardHandler)}, func() []apitypes.Alarm {
 		polling <- struct{}{}
 		<-release
-		return []rest.Alarm{{Name: "disk"}}
+		return []apitypes.Alarm{{Name: "disk"}}
 	})
 	go l.Active()
 	<-polling
@@ -111,9 +111,9 @@ func TestPastAlarmsAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		i := 0
-		l := New(Options{Log: slog.New(slog.DiscardHandler)}, func() []rest.Alarm {
+		l := New(Options{Log: slog.New(slog.DiscardHandler)}, func() []apitypes.Alarm {
 			i++
-			return []rest.Alarm{{Name: "certificate"}, {Name: "client", Subject: fmt.Sprint(i)}} // the first lasts
+			return []apitypes.Alarm{{Name: "certificate"}, {Name: "client", Subject: fmt.Sprint(i)}} // the first lasts
 		})
 		for range 3 * maxPast {
 			<-time.After(interval)

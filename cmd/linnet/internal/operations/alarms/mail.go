@@ -15,7 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/retry"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // mailer sends notifications by email. A recipient that the server refuses does not keep them from the
@@ -33,7 +33,7 @@ type mailer struct {
 
 // deferral has the alarms for a recipient that the server has refused temporarily.
 type deferral struct {
-	alarms  []rest.Alarm
+	alarms  []apitypes.Alarm
 	backoff retry.Backoff
 	due     time.Time
 }
@@ -54,7 +54,7 @@ func newMailer(cfg *config.Mail, broker string) (*mailer, error) {
 }
 
 // send returns an error only if nobody has received the mail.
-func (m *mailer) send(ctx context.Context, changes []rest.Alarm) error {
+func (m *mailer) send(ctx context.Context, changes []apitypes.Alarm) error {
 	to := slices.DeleteFunc(slices.Clone(m.config.To), func(recipient string) bool { return m.deferred[recipient] != nil })
 	refused, err := m.deliver(ctx, to, changes)
 	if err != nil {
@@ -104,7 +104,7 @@ func withoutCause(err error) error {
 }
 
 // test sends a mail to all recipients, without retries. Any goroutine may call it.
-func (m *mailer) test(ctx context.Context, changes []rest.Alarm) error {
+func (m *mailer) test(ctx context.Context, changes []apitypes.Alarm) error {
 	refused, err := m.deliver(ctx, m.config.To, changes)
 	return errors.Join(append(slices.Collect(maps.Values(refused)), err)...)
 }
@@ -117,7 +117,7 @@ func isPermanent(err error) bool {
 
 // deliver sends one mail, and returns why the server has refused some of the recipients. It returns an
 // error if it has refused all.
-func (m *mailer) deliver(ctx context.Context, to []string, changes []rest.Alarm) (refused map[string]error, err error) {
+func (m *mailer) deliver(ctx context.Context, to []string, changes []apitypes.Alarm) (refused map[string]error, err error) {
 	msg := mail.NewMsg()
 	if err := errors.Join(msg.From(m.config.From), msg.To(m.config.To...)); err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/testcert"
 )
 
@@ -233,7 +233,7 @@ func TestMailTLSAndLogin(t *testing.T) {
 				}
 				return conn, err
 			}
-			err = m.send(t.Context(), []rest.Alarm{{Text: "x"}})
+			err = m.send(t.Context(), []apitypes.Alarm{{Text: "x"}})
 			_ = l.Close()
 			serving.Wait()
 			if (err != nil) != (tt.err != "") || !strings.Contains(fmt.Sprint(err), tt.err) {
@@ -270,7 +270,7 @@ func TestMailServerHangs(t *testing.T) {
 							return client, nil
 						}
 						began := time.Now()
-						err := m.send(ctx, []rest.Alarm{{Text: "x"}})
+						err := m.send(ctx, []apitypes.Alarm{{Text: "x"}})
 						if took := time.Since(began); took != want {
 							t.Errorf("sending took %v, want %v", took, want)
 						}

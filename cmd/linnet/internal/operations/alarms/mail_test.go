@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // mailServer takes mails as RFC 5321 says, or refuses every sender.
@@ -109,7 +109,7 @@ func TestMailWithRefusedRecipients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	send := func(text string) error { return m.send(t.Context(), []rest.Alarm{{Text: text}}) }
+	send := func(text string) error { return m.send(t.Context(), []apitypes.Alarm{{Text: text}}) }
 	s.next(t, "", map[string]string{"RCPT TO:<gone@x>": "550 unknown", "RCPT TO:<ann@x>": "451 later", "RCPT TO:<busy@x>": "451 later"})
 	if err := send("first"); err == nil {
 		t.Fatal("a mail counts as sent that nobody gets")
@@ -140,7 +140,7 @@ func TestMailReachesADeferredRecipientWhileAllOthersAreRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	send := func(text string) error { return m.send(t.Context(), []rest.Alarm{{Text: text}}) }
+	send := func(text string) error { return m.send(t.Context(), []apitypes.Alarm{{Text: text}}) }
 	s.next(t, "", map[string]string{"RCPT TO:<busy@x>": "451 later"})
 	if err := send("first"); err != nil {
 		t.Fatal(err)
@@ -165,7 +165,7 @@ func TestMail(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	changes := []rest.Alarm{
+	changes := []apitypes.Alarm{
 		{Name: "bridge", Text: "the target says:\r\nBcc: c@example.com\r\n\r\nüber", Help: "mend it", Since: began},
 		{Name: "silent_client", Subject: "x\r\n.\r\n", Text: "a client is silent", Since: began, Ended: began.Add(time.Hour)},
 	}

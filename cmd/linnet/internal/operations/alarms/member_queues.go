@@ -5,14 +5,14 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // MemberQueues reports the messages that are left in the store for other members; see mqtt.IsMemberQueue.
 func MemberQueues(s *mqtt.Server) Source {
 	var queues []string
 	found := false
-	return func() (all []rest.Alarm) {
+	return func() (all []apitypes.Alarm) {
 		if !found { // the search visits all sessions, and no such queue is ever added
 			queues, found = findMemberQueues(s)
 		}
@@ -21,7 +21,7 @@ func MemberQueues(s *mqtt.Server) Source {
 			if info.Queued == 0 {
 				continue
 			}
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "orphaned_queue", Subject: strings.TrimPrefix(id, mqtt.CollectorPrefix),
 				Text: fmt.Sprintf("the queue %s has %s for a former member, which will not be delivered", id, messages(int64(info.Queued))),
 				Help: fmt.Sprintf("to export the messages, run: linnet sessions queue %[1]s --json --limit 0 > messages.jsonl. "+

@@ -11,9 +11,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/internal/duration"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -36,7 +36,7 @@ func (m *mute) matches(name, subject string) bool {
 }
 
 // mutedUntil returns zero if an alarm is not muted. l.mu must be held.
-func (l *List) mutedUntil(a *rest.Alarm) (until time.Time) {
+func (l *List) mutedUntil(a *apitypes.Alarm) (until time.Time) {
 	for _, m := range l.Mutes {
 		if m.matches(a.Name, a.Subject) && m.Until.After(until) {
 			until = m.Until
@@ -64,8 +64,8 @@ func (l *List) applyMutes(now time.Time) (changed bool) {
 	return changed
 }
 
-func withoutMuted(list []rest.Alarm) []rest.Alarm {
-	return slices.DeleteFunc(list, func(a rest.Alarm) bool { return !a.MutedUntil.IsZero() })
+func withoutMuted(list []apitypes.Alarm) []apitypes.Alarm {
+	return slices.DeleteFunc(list, func(a apitypes.Alarm) bool { return !a.MutedUntil.IsZero() })
 }
 
 // setMute replaces the mutes that m covers. If its time is zero, it also deletes those that cover it.
@@ -149,7 +149,7 @@ type muteInput struct {
 func (l *List) Manage(o *rest.Options) {
 	const path = "/alarms/{name}/mute"
 	o.Alarms = l
-	restext.AddRoutes(o, "node", func(h restext.Host) {
+	o.AddRoutes("node", func(h rest.Host) {
 		huma.Register(h.API, h.Describe("testNotifications", http.MethodPost, "/alarms/test", "Send a test notification"), l.testChannels)
 		huma.Register(h.API, h.Describe("muteAlarm", http.MethodPut, path, "Mute an alarm for a time"), func(ctx context.Context, in *muteInput) (*struct{}, error) {
 			h.Audit(ctx, slog.String("subject", in.Subject), slog.String("duration", in.Body.Duration))

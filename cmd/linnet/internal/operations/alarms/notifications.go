@@ -11,7 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/retry"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -26,10 +26,10 @@ var errContentRefused = errors.New("the content was refused")
 type Channel struct {
 	Name string
 	// Send reports alarms that have begun or ended, in one notification.
-	Send func(ctx context.Context, changes []rest.Alarm) error
+	Send func(ctx context.Context, changes []apitypes.Alarm) error
 
 	// test is like Send, but may run concurrently with it.
-	test func(ctx context.Context, changes []rest.Alarm) error
+	test func(ctx context.Context, changes []apitypes.Alarm) error
 	// followUp, if it is not nil, is called after each check. It retries the recipients that Send has not
 	// reached although it reached others, and reports them.
 	followUp func(ctx context.Context) error
@@ -204,13 +204,13 @@ func (l *List) send(ctx context.Context, c Channel) error {
 
 // channelAlarms reports the channels that have been failing for a minute, or whose last notification was refused.
 // It omits the error, which may contain a secret URL.
-func (l *List) channelAlarms() (all []rest.Alarm) {
+func (l *List) channelAlarms() (all []apitypes.Alarm) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.channels {
 		o, key := l.Outboxes[c.Name], channelKey(c.Name)
 		if o.discarded > 0 {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: c.Name, Subject: key, Text: fmt.Sprintf("the server of %s has refused the content of notifications (%d discarded)", key, o.discarded),
 				Help: "check " + key + ", and then run linnet alarms test; the log has the error",
 			})
@@ -218,14 +218,14 @@ func (l *List) channelAlarms() (all []rest.Alarm) {
 		}
 		if len(o.Waiting) == 0 || o.failingSince.IsZero() || time.Since(o.failingSince) < time.Minute {
 			if o.sends.IsSlow() {
-				all = append(all, rest.Alarm{
+				all = append(all, apitypes.Alarm{
 					Name: c.Name, Subject: key, Text: "the server of " + key + " is slow or not responding, which delays notifications",
 					Help: "check that server, and then run linnet alarms test",
 				})
 			}
 			continue
 		}
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: c.Name, Subject: key, Text: fmt.Sprintf("the server of %s is not accepting notifications (%d queued)", key, len(o.Waiting)),
 			Help: "check " + key + " and that server; the log has the error",
 		})

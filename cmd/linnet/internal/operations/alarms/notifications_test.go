@@ -18,7 +18,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // night is a broker that has trouble, and somebody who is asleep.
@@ -28,7 +28,7 @@ type night struct {
 	stop func()
 
 	mu      sync.Mutex
-	wrong   []rest.Alarm
+	wrong   []apitypes.Alarm
 	away    bool // the server of the channel
 	notices []string
 }
@@ -38,16 +38,16 @@ func (n *night) start() {
 	if n.stop != nil {
 		n.stop()
 	}
-	hangs := func(ctx context.Context, _ []rest.Alarm) error { <-ctx.Done(); return ctx.Err() }
-	n.list = New(Options{Log: slog.New(slog.DiscardHandler), Notebook: n.book, Channels: []Channel{{Name: "hangs", Send: hangs}, {Name: "pager", Send: n.send}}}, func() []rest.Alarm {
+	hangs := func(ctx context.Context, _ []apitypes.Alarm) error { <-ctx.Done(); return ctx.Err() }
+	n.list = New(Options{Log: slog.New(slog.DiscardHandler), Notebook: n.book, Channels: []Channel{{Name: "hangs", Send: hangs}, {Name: "pager", Send: n.send}}}, func() []apitypes.Alarm {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return n.wrong
 	})
-	n.stop = n.list.Watch(func([]rest.Alarm) {})
+	n.stop = n.list.Watch(func([]apitypes.Alarm) {})
 }
 
-func (n *night) send(_ context.Context, changes []rest.Alarm) error {
+func (n *night) send(_ context.Context, changes []apitypes.Alarm) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.away {
@@ -71,12 +71,12 @@ func (n *night) send(_ context.Context, changes []rest.Alarm) error {
 }
 
 // withoutChannelAlarms omits the alarms about failing channels, which have their own test.
-func withoutChannelAlarms(all []rest.Alarm) []rest.Alarm {
-	return slices.DeleteFunc(slices.Clone(all), func(a rest.Alarm) bool { return a.Subject == channelKey(a.Name) })
+func withoutChannelAlarms(all []apitypes.Alarm) []apitypes.Alarm {
+	return slices.DeleteFunc(slices.Clone(all), func(a apitypes.Alarm) bool { return a.Subject == channelKey(a.Name) })
 }
 
 // pass lets a time pass in which something is wrong, and returns the notices of that time.
-func (n *night) pass(d time.Duration, away bool, wrong ...rest.Alarm) string {
+func (n *night) pass(d time.Duration, away bool, wrong ...apitypes.Alarm) string {
 	synctest.Wait()
 	n.mu.Lock()
 	n.wrong, n.away, n.notices = wrong, away, nil
@@ -93,20 +93,20 @@ func TestNotificationsOverRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &night{book: mqtt.New(nil).Notebook("alarms")}
 		began := time.Now()
-		disk, worse, bridge := rest.Alarm{Name: "disk"}, rest.Alarm{Name: "disk", Critical: true}, rest.Alarm{Name: "bridge"}
+		disk, worse, bridge := apitypes.Alarm{Name: "disk"}, apitypes.Alarm{Name: "disk", Critical: true}, apitypes.Alarm{Name: "bridge"}
 		n.start()
 		for i, step := range []struct {
 			restart, away bool
 			lasts         time.Duration
-			wrong         []rest.Alarm
+			wrong         []apitypes.Alarm
 			want          string
 		}{
-			{false, false, interval, []rest.Alarm{disk}, "+disk"},
-			{true, false, time.Minute, []rest.Alarm{disk}, ""},
+			{false, false, interval, []apitypes.Alarm{disk}, "+disk"},
+			{true, false, time.Minute, []apitypes.Alarm{disk}, ""},
 			{false, false, 2 * interval, nil, ""},
-			{false, false, interval, []rest.Alarm{worse}, "+disk!"},
-			{false, true, 2 * time.Minute, []rest.Alarm{bridge}, ""},
-			{true, false, time.Minute, []rest.Alarm{bridge}, "+bridge -disk!"},
+			{false, false, interval, []apitypes.Alarm{worse}, "+disk!"},
+			{false, true, 2 * time.Minute, []apitypes.Alarm{bridge}, ""},
+			{true, false, time.Minute, []apitypes.Alarm{bridge}, "+bridge -disk!"},
 			{true, false, 2 * time.Minute, nil, "-bridge"},
 			{true, false, 2 * time.Minute, nil, ""},
 		} {
@@ -129,11 +129,11 @@ func TestNotificationRate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := &night{book: mqtt.New(nil).Notebook("alarms")}
-		var wrong []rest.Alarm
+		var wrong []apitypes.Alarm
 		var sent []string
 		for i := range 20 {
 			n.start()
-			wrong = append(wrong, rest.Alarm{Name: fmt.Sprint(i)})
+			wrong = append(wrong, apitypes.Alarm{Name: fmt.Sprint(i)})
 			sent = append(sent, n.pass(interval, false, wrong...))
 		}
 		n.stop()
@@ -158,7 +158,7 @@ func TestFlappingAlarmDoesNotFlood(t *testing.T) {
 			n.start()
 			var sent string
 			for i, began := 0, time.Now(); time.Since(began) < 24*time.Hour; i++ {
-				if sent += n.pass(interval, false, rest.Alarm{Name: "a"}); !strings.HasSuffix(sent, "+a") {
+				if sent += n.pass(interval, false, apitypes.Alarm{Name: "a"}); !strings.HasSuffix(sent, "+a") {
 					t.Fatalf("%s: the alarm is active, but the notifications are %s", name, sent)
 				}
 				if sent += n.pass(pauses[i%len(pauses)], false); i%50 == 0 {
@@ -178,11 +178,11 @@ func TestFlappingAlarmDoesNotFlood(t *testing.T) {
 func TestFlappingAlarmHasNews(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, a := new(night), rest.Alarm{Name: "a"}
+		n, a := new(night), apitypes.Alarm{Name: "a"}
 		n.start()
 		defer n.stop()
-		flap := func(a rest.Alarm) string { return n.pass(interval, false, a) + n.pass(2*time.Minute, false) }
-		got := []string{flap(a), flap(a), flap(a), flap(a), flap(rest.Alarm{Name: "a", Critical: true})}
+		flap := func(a apitypes.Alarm) string { return n.pass(interval, false, a) + n.pass(2*time.Minute, false) }
+		got := []string{flap(a), flap(a), flap(a), flap(a), flap(apitypes.Alarm{Name: "a", Critical: true})}
 		n.list.SetChannels([]Channel{{Name: "other", Send: n.send}})
 		n.pass(interval, false)
 		if have := strings.Join(append(got, flap(a)), ","); have != "+a-a,+a-a,+a,,-a +a!,+a-a" {
@@ -194,15 +194,15 @@ func TestFlappingAlarmHasNews(t *testing.T) {
 // Minor alarms push a critical one neither out of a full queue, nor out of the headline.
 func TestCriticalAmongMinor(t *testing.T) {
 	t.Parallel()
-	o := outbox{Waiting: []entry{{Alarm: rest.Alarm{Text: "full", Critical: true}}}}
+	o := outbox{Waiting: []entry{{Alarm: apitypes.Alarm{Text: "full", Critical: true}}}}
 	for i := range 400 {
-		o.Waiting = append(o.Waiting, entry{Alarm: rest.Alarm{Subject: fmt.Sprint(i), Text: "silent"}})
+		o.Waiting = append(o.Waiting, entry{Alarm: apitypes.Alarm{Subject: fmt.Sprint(i), Text: "silent"}})
 	}
 	if n := o.compact(200); n != 201 {
 		t.Errorf("%d changes were discarded", n)
 	}
 	queued := o.due(time.Now())
-	for _, changes := range [][]rest.Alarm{queued, append(queued[1:], queued[0])} {
+	for _, changes := range [][]apitypes.Alarm{queued, append(queued[1:], queued[0])} {
 		if got := headline("box", changes); got != "Linnet box: full (and 199 more)" {
 			t.Error(got)
 		}
@@ -215,7 +215,7 @@ func TestAdopt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &night{}
 		n.start()
-		n.pass(interval, true, rest.Alarm{Name: "no_leader"})
+		n.pass(interval, true, apitypes.Alarm{Name: "no_leader"})
 		following := n.list
 		n.pass(0, true)
 		n.start()
@@ -239,7 +239,7 @@ func TestWebhook(t *testing.T) {
 		bodies <- body
 	}))
 	defer s.Close()
-	changes := []rest.Alarm{{Name: "silent_client", Subject: "@channel", Text: "@all, it says <!here>", Help: "look"}}
+	changes := []apitypes.Alarm{{Name: "silent_client", Subject: "@channel", Text: "@all, it says <!here>", Help: "look"}}
 	send := func(path string) error {
 		channels, err := Channels(&config.Config{AlarmWebhook: config.AlarmWebhook{URL: s.URL + path}}, "box")
 		if err != nil {
@@ -262,7 +262,7 @@ func TestWebhook(t *testing.T) {
 func TestNotificationsSayHowAnAlarmEnded(t *testing.T) {
 	t.Parallel()
 	for reason, word := range map[string]string{"": "Resolved", "resolved": "Resolved", "expired": "Expired", "withdrawn": "Withdrawn"} {
-		ended := []rest.Alarm{{Text: "hot", Ended: time.Now(), EndReason: reason}}
+		ended := []apitypes.Alarm{{Text: "hot", Ended: time.Now(), EndReason: reason}}
 		if have := headline("b", ended); have != "Linnet b: "+strings.ToLower(word)+": hot" {
 			t.Errorf("%q has the headline %q", reason, have)
 		}

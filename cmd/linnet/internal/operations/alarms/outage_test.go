@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestOnlyAServerThatRefusesGetsLongPauses(t *testing.T) {
@@ -32,12 +32,12 @@ func TestOnlyAServerThatRefusesGetsLongPauses(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var attempts atomic.Int64
-			send := func(context.Context, []rest.Alarm) error {
+			send := func(context.Context, []apitypes.Alarm) error {
 				attempts.Add(1)
 				return failure
 			}
 			o := Options{Log: slog.New(slog.DiscardHandler), Channels: []Channel{{Name: "pager", Send: send}}}
-			defer New(o, Crash(time.Now())).Watch(func([]rest.Alarm) {})()
+			defer New(o, Crash(time.Now())).Watch(func([]apitypes.Alarm) {})()
 			<-time.After(time.Hour + time.Second)
 			attempts.Store(0)
 			<-time.After(10 * time.Minute)

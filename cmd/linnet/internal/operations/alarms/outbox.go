@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/slowness"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -37,7 +37,7 @@ type outbox struct {
 }
 
 // urgent reports whether a is the start of a critical alarm.
-func urgent(a rest.Alarm) bool { return a.Critical && a.Ended.IsZero() }
+func urgent(a apitypes.Alarm) bool { return a.Critical && a.Ended.IsZero() }
 
 // compact keeps the last two changes of each alarm, which show that it began and how it stands. Beyond limit, it discards
 // the oldest changes, urgent ones last, and returns their number.
@@ -64,14 +64,14 @@ func (o *outbox) compact(limit int) (discarded int) {
 }
 
 // due returns the changes that may be sent now, in one notification.
-func (o *outbox) due(now time.Time) []rest.Alarm {
+func (o *outbox) due(now time.Time) []apitypes.Alarm {
 	if latest := now.Add(notificationBurst * notificationPeriod); o.Rested.After(latest) { // the clock was set back
 		o.Rested = latest
 	}
 	if o.Rested.Sub(now) > (notificationBurst-1)*notificationPeriod {
 		return nil
 	}
-	changes := make([]rest.Alarm, len(o.Waiting))
+	changes := make([]apitypes.Alarm, len(o.Waiting))
 	for i := range o.Waiting {
 		changes[i] = o.Waiting[i].Alarm
 	}
@@ -83,7 +83,7 @@ func (o *outbox) due(now time.Time) []rest.Alarm {
 
 // record applies the result of a request that began at a time, and reports whether its changes have left the queue.
 // Refused content is never repeated: it is split, down to a single change, which is discarded.
-func (o *outbox) record(batch []rest.Alarm, began time.Time, err error) (done bool) {
+func (o *outbox) record(batch []apitypes.Alarm, began time.Time, err error) (done bool) {
 	switch {
 	case err == nil:
 		o.discarded = 0
@@ -96,7 +96,7 @@ func (o *outbox) record(batch []rest.Alarm, began time.Time, err error) (done bo
 	default:
 		o.discarded++
 	}
-	sent := make(map[rest.Alarm]bool, len(batch))
+	sent := make(map[apitypes.Alarm]bool, len(batch))
 	for _, a := range batch {
 		sent[a] = true
 	}
@@ -112,9 +112,9 @@ func (o *outbox) record(batch []rest.Alarm, began time.Time, err error) (done bo
 // byPriority orders changes for a notification that cannot have them all: critical alarms, other new ones, and then ends.
 // Within those, the kinds take turns, and so do the tenants of a kind, newest first. Thousands of similar alarms therefore
 // cannot displace a different one. The changes of one alarm stay together and in order.
-func byPriority(changes []rest.Alarm) []rest.Alarm {
+func byPriority(changes []apitypes.Alarm) []apitypes.Alarm {
 	type history struct {
-		changes []rest.Alarm
+		changes []apitypes.Alarm
 		class   int // 0 with an urgent change, 1 with another start, and otherwise 2
 		turn    int
 	}
@@ -133,7 +133,7 @@ func byPriority(changes []rest.Alarm) []rest.Alarm {
 			h.class = min(h.class, 1)
 		}
 	}
-	takeTurns := func(groupOf func(*rest.Alarm) string) {
+	takeTurns := func(groupOf func(*apitypes.Alarm) string) {
 		type group struct {
 			class int
 			name  string
@@ -147,19 +147,19 @@ func byPriority(changes []rest.Alarm) []rest.Alarm {
 		slices.SortStableFunc(all, func(a, b *history) int { return cmp.Or(a.class-b.class, a.turn-b.turn) })
 	}
 	slices.Reverse(all)
-	takeTurns(func(a *rest.Alarm) string { return kindOf(a) + " " + ownerOf(a) })
+	takeTurns(func(a *apitypes.Alarm) string { return kindOf(a) + " " + ownerOf(a) })
 	takeTurns(kindOf)
-	ordered := make([]rest.Alarm, 0, len(changes))
+	ordered := make([]apitypes.Alarm, 0, len(changes))
 	for _, h := range all {
 		ordered = append(ordered, h.changes...)
 	}
 	return ordered
 }
 
-func kindOf(a *rest.Alarm) string { return restext.AlarmKind(a.Name, a.Subject) }
+func kindOf(a *apitypes.Alarm) string { return rest.AlarmKind(a.Name, a.Subject) }
 
 // ownerOf returns the tenant of an alarm's client, or the first level of its topic, which is the tenant if there are any.
-func ownerOf(a *rest.Alarm) (owner string) {
+func ownerOf(a *apitypes.Alarm) (owner string) {
 	if a.Client {
 		owner, _ = mqtt.SplitClientID(a.Subject)
 		return owner

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // releasedState has the format of 0.7.0: an active alarm, a past one, a mute, and a notification that the rate limit has held back.
@@ -29,14 +29,14 @@ func TestStateOfAnEarlierRelease(t *testing.T) {
 		if err := n.book.Write(t.Context(), mqtt.Note{Key: stateKey, Value: []byte(releasedState)}, stale); err != nil {
 			t.Fatal(err)
 		}
-		n.wrong = []rest.Alarm{{Name: "disk"}, {Name: "bridge"}}
+		n.wrong = []apitypes.Alarm{{Name: "disk"}, {Name: "bridge"}}
 		n.start()
 		<-time.After(2 * time.Minute)
 		n.stop()
 		if have := fmt.Sprint(n.notices, told(withoutMuted(n.list.Active()), began), "; ", told(n.list.Past(), began)); !strings.HasPrefix(have, "[+disk]disk -1h0m0s") || !strings.HasSuffix(have, "; rule_alarm r: t -50m0s--40m0s") {
 			t.Error(have)
 		}
-		var inline struct{ Alarms []rest.Alarm } // what 0.7.0 reads
+		var inline struct{ Alarms []apitypes.Alarm } // what 0.7.0 reads
 		text, _ := n.book.Get(stateKey)
 		if left, _ := n.book.Get(stale.Key); json.Unmarshal(text, &inline) != nil || len(inline.Alarms) < 3 || left != nil {
 			t.Errorf("the store has %s and %s", text, left)
@@ -50,11 +50,11 @@ func TestClearedAlarmsAndQueuesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const perPoll = maxEnded / 4
 		next := 0
-		l := New(Options{Log: slog.New(slog.DiscardHandler), Channels: []Channel{{Name: "pager"}}}, func() []rest.Alarm {
-			all := make([]rest.Alarm, perPoll)
+		l := New(Options{Log: slog.New(slog.DiscardHandler), Channels: []Channel{{Name: "pager"}}}, func() []apitypes.Alarm {
+			all := make([]apitypes.Alarm, perPoll)
 			for i := range all {
 				next++
-				all[i] = rest.Alarm{Name: "rule_alarm", Subject: fmt.Sprint(next), EndReason: "resolved", Ended: time.Now()}
+				all[i] = apitypes.Alarm{Name: "rule_alarm", Subject: fmt.Sprint(next), EndReason: "resolved", Ended: time.Now()}
 			}
 			return all
 		})

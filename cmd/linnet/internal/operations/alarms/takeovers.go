@@ -13,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -69,12 +69,12 @@ func (t *Takeovers) OnDisconnect(c *mqtt.Client, err error, _ bool) {
 }
 
 // Alarms is a Source.
-func (t *Takeovers) Alarms() (all []rest.Alarm) {
+func (t *Takeovers) Alarms() (all []apitypes.Alarm) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.active, func(_ string, s takeoverSeries) bool { return time.Since(s.last) > takeoverGap })
 	for _, clientID := range slices.Sorted(maps.Keys(t.active)) {
-		all = append(all, rest.Alarm{
+		all = append(all, apitypes.Alarm{
 			Name: "client_takeover", Subject: clientID, Client: true,
 			Text: fmt.Sprintf("connections with the same client ID have taken over from each other %d times", t.active[clientID].count),
 			Help: "give each device its own client ID; the client's page in the dashboard lists the addresses of its connections",

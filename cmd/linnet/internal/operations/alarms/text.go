@@ -7,15 +7,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/restext"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // endReason returns the word for how an alarm has ended.
-func endReason(a *rest.Alarm) string { return cmp.Or(a.EndReason, restext.AlarmResolved) }
+func endReason(a *apitypes.Alarm) string { return cmp.Or(a.EndReason, apitypes.AlarmResolved) }
 
 // Lasted formats the duration of a past alarm. It returns "" if the clock was set back to before the alarm's start.
-func Lasted(a *rest.Alarm) string {
+func Lasted(a *apitypes.Alarm) string {
 	if a.Ended.Before(a.Since) {
 		return ""
 	}
@@ -23,7 +22,7 @@ func Lasted(a *rest.Alarm) string {
 }
 
 // headline summarizes a notification in one line: its first urgent item, or else its first item.
-func headline(broker string, changes []rest.Alarm) string {
+func headline(broker string, changes []apitypes.Alarm) string {
 	first := changes[max(0, slices.IndexFunc(changes, urgent))]
 	what := oneLine(first.Text)
 	if !first.Ended.IsZero() {
@@ -36,7 +35,7 @@ func headline(broker string, changes []rest.Alarm) string {
 }
 
 // report formats a notification as text.
-func report(changes []rest.Alarm) string {
+func report(changes []apitypes.Alarm) string {
 	var b strings.Builder
 	for _, a := range changes {
 		if a.Ended.IsZero() {
@@ -49,7 +48,7 @@ func report(changes []rest.Alarm) string {
 		}
 		if a.Ended.IsZero() {
 			fmt.Fprintf(&b, "\nSuggested action: %s", a.Help)
-		} else if endReason(&a) != restext.AlarmResolved {
+		} else if endReason(&a) != apitypes.AlarmResolved {
 			b.WriteString("\nThe problem may still exist.")
 		}
 		b.WriteString("\n\n")
@@ -62,7 +61,7 @@ func report(changes []rest.Alarm) string {
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // status returns "Active", or the capitalized word for how an alarm has ended.
-func status(a *rest.Alarm) string {
+func status(a *apitypes.Alarm) string {
 	if a.Ended.IsZero() {
 		return "Active"
 	}
@@ -71,7 +70,7 @@ func status(a *rest.Alarm) string {
 }
 
 // lastChanges returns the last change of each alarm. The changes of one alarm must be adjacent.
-func lastChanges(changes []rest.Alarm) (last []rest.Alarm) {
+func lastChanges(changes []apitypes.Alarm) (last []apitypes.Alarm) {
 	for i := range changes {
 		if i+1 == len(changes) || identityOf(&changes[i]) != identityOf(&changes[i+1]) {
 			last = append(last, changes[i])
@@ -81,7 +80,7 @@ func lastChanges(changes []rest.Alarm) (last []rest.Alarm) {
 }
 
 // digest is a report with one line for each alarm, whose text and subject have at most width bytes each.
-func digest(all []rest.Alarm, width int) string {
+func digest(all []apitypes.Alarm, width int) string {
 	var b strings.Builder
 	for _, a := range all {
 		fmt.Fprintf(&b, "%s: %s", status(&a), shorten(oneLine(a.Text), width))
@@ -94,7 +93,7 @@ func digest(all []rest.Alarm, width int) string {
 }
 
 // summary is a report that names the first alarms by kind, with the text of one for each kind, and counts the others.
-func summary(all []rest.Alarm, named int) string {
+func summary(all []apitypes.Alarm, named int) string {
 	const width = 100
 	type group struct {
 		text     string

@@ -7,7 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // NotificationTest is the result of sending a test notification.
@@ -39,7 +39,7 @@ func (l *List) testChannels(ctx context.Context, _ *struct{}) (*struct{ Body Not
 	for i, c := range channels {
 		results[i].Name = c.Name
 		sending.Go(func() {
-			if err := c.test(ctx, []rest.Alarm{{Name: "test", Text: "this is a test notification", Help: "none", Since: time.Now()}}); err != nil {
+			if err := c.test(ctx, []apitypes.Alarm{{Name: "test", Text: "this is a test notification", Help: "none", Since: time.Now()}}); err != nil {
 				results[i].Error = oneLine(err.Error())
 				return
 			}

@@ -11,7 +11,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/eventpost"
 	"github.com/linnetmq/linnet/internal/outbound"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // webhook sends notifications by HTTP POST.
@@ -50,9 +50,9 @@ func newWebhook(cfg *config.AlarmWebhook, broker string) (*webhook, error) {
 // notification is what is posted. Chat programs show text, and ignore the rest
 // (https://docs.mattermost.com/developers/integrate/webhooks/incoming).
 type notification struct {
-	Text   string       `json:"text"`
-	Broker string       `json:"broker"`
-	Alarms []rest.Alarm `json:"alarms"`
+	Text   string           `json:"text"`
+	Broker string           `json:"broker"`
+	Alarms []apitypes.Alarm `json:"alarms"`
 }
 
 // chatMarkup escapes what Slack takes for links and mentions (https://api.slack.com/docs/formatting). A zero-width space
@@ -63,7 +63,7 @@ var chatMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@"
 var mentions = strings.NewReplacer("<", "<\u200b", "@", "@\u200b")
 
 // withoutEndReasons returns a copy with only the fields that existing receivers know. The text has the reasons.
-func withoutEndReasons(changes []rest.Alarm) []rest.Alarm {
+func withoutEndReasons(changes []apitypes.Alarm) []apitypes.Alarm {
 	sent := slices.Clone(changes)
 	for i := range sent {
 		sent[i].EndReason = ""
@@ -72,7 +72,7 @@ func withoutEndReasons(changes []rest.Alarm) []rest.Alarm {
 }
 
 // render returns a request's body. Its text is the most detailed one that is within the limits.
-func (w *webhook) render(changes []rest.Alarm) []byte {
+func (w *webhook) render(changes []apitypes.Alarm) []byte {
 	const maxTitleBytes, digestWidth = 200, 500
 	title := shorten(mentions.Replace(headline(w.broker, changes)), maxTitleBytes)
 	fits := func(report string) bool {
@@ -115,7 +115,7 @@ func (w *webhook) escape(value string) string {
 	return string(quoted[1 : len(quoted)-1])
 }
 
-func (w *webhook) send(ctx context.Context, changes []rest.Alarm) error {
+func (w *webhook) send(ctx context.Context, changes []apitypes.Alarm) error {
 	contentType := "text/plain; charset=utf-8"
 	if w.config.HasJSONBody() {
 		contentType = "application/json"

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // webhookList returns a list whose webhook gets the status that respond returns.
@@ -69,9 +69,9 @@ func TestAlarmsReachAStrictReceiver(t *testing.T) {
 		})
 		o := l.Outboxes["webhook"]
 		for i := range 40 {
-			o.Waiting = append(o.Waiting, entry{Alarm: rest.Alarm{Name: fmt.Sprint("a", i), Critical: i == 20, Text: strings.Repeat("x", r.IntN(300))}})
+			o.Waiting = append(o.Waiting, entry{Alarm: apitypes.Alarm{Name: fmt.Sprint("a", i), Critical: i == 20, Text: strings.Repeat("x", r.IntN(300))}})
 			if r.IntN(20) == 0 {
-				o.Waiting = append(o.Waiting, entry{Alarm: rest.Alarm{Name: fmt.Sprint("forbidden", i)}})
+				o.Waiting = append(o.Waiting, entry{Alarm: apitypes.Alarm{Name: fmt.Sprint("forbidden", i)}})
 			}
 		}
 		for range 100 {
@@ -108,7 +108,7 @@ func TestTemplatesOfTheManual(t *testing.T) {
 			}
 			return http.StatusNoContent
 		})
-		if err := l.channels[0].Send(t.Context(), []rest.Alarm{{Text: strings.Repeat(`water "@all" \ é<`, 900)}}); err != nil {
+		if err := l.channels[0].Send(t.Context(), []apitypes.Alarm{{Text: strings.Repeat(`water "@all" \ é<`, 900)}}); err != nil {
 			t.Errorf("%s: %v", template, err)
 		}
 	}
@@ -123,7 +123,7 @@ func TestRefusalRaisesAnAlarmUntilATestSucceeds(t *testing.T) {
 	t.Parallel()
 	var status atomic.Int32
 	l := webhookList(t, "", func(string) int { return int(status.Load()) })
-	l.Outboxes["webhook"].Waiting = []entry{{Alarm: rest.Alarm{Name: "a"}}}
+	l.Outboxes["webhook"].Waiting = []entry{{Alarm: apitypes.Alarm{Name: "a"}}}
 	for _, code := range []int32{http.StatusBadRequest, http.StatusOK} {
 		status.Store(code)
 		l.send(t.Context(), l.channels[0])
@@ -148,7 +148,7 @@ func TestPastedTemplates(t *testing.T) {
 		{"'${broker}'", `'"'`, 0},
 	} {
 		w := webhook{broker: `"`, config: &config.AlarmWebhook{Body: tt.template}}
-		if body := w.render([]rest.Alarm{{}}); string(body) != tt.want || len(w.config.Warnings()) != tt.warnings {
+		if body := w.render([]apitypes.Alarm{{}}); string(body) != tt.want || len(w.config.Warnings()) != tt.warnings {
 			t.Errorf("%q: have %s, with the warnings %q", tt.template, body, w.config.Warnings())
 		}
 	}
@@ -162,7 +162,7 @@ func TestRefusalHasTheExplanationButNoSecret(t *testing.T) {
 	defer s.Close()
 	w, err := newWebhook(&config.AlarmWebhook{URL: s.URL + "/" + strings.Repeat("secret", 4)}, "box")
 	if err == nil {
-		err = w.send(t.Context(), []rest.Alarm{{}})
+		err = w.send(t.Context(), []apitypes.Alarm{{}})
 	}
 	if err == nil || !strings.Contains(err.Error(), "400 Bad Request: «invalid_payload at /***»") {
 		t.Errorf("have %v", err)

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestWebhookGivesTheEndReasonOnlyInItsText(t *testing.T) {
 	t.Parallel()
 	w := webhook{config: new(config.AlarmWebhook)}
-	changes := []rest.Alarm{{Name: "rule_alarm", Ended: time.Now(), EndReason: "expired"}}
+	changes := []apitypes.Alarm{{Name: "rule_alarm", Ended: time.Now(), EndReason: "expired"}}
 	for range 2 { // a notification is rendered more than once
 		body := w.render(changes)
 		if !strings.Contains(string(body), "Expired at") || strings.Contains(string(body), "end_reason") {
@@ -26,13 +26,13 @@ func TestWebhookGivesTheEndReasonOnlyInItsText(t *testing.T) {
 func TestWebhookTextNamesClientsAndTopics(t *testing.T) {
 	t.Parallel()
 	w := webhook{config: &config.AlarmWebhook{Body: "${text}"}}
-	for a, want := range map[rest.Alarm]string{
+	for a, want := range map[apitypes.Alarm]string{
 		{Client: true, Subject: "twin.example"}:      `"twin.example"`,
 		{Client: true, Subject: "@acme/pump7"}:       "\"@\u200bacme/pump7\"",
 		{Client: true, Subject: "<!here>\nResolved"}: "\"<\u200b!here>\\nResolved\"",
 		{Name: "rule_alarm", Subject: "r: acme/1"}:   `"r: acme/1"`,
 	} {
-		if body := string(w.render([]rest.Alarm{a})); !strings.Contains(body, want) {
+		if body := string(w.render([]apitypes.Alarm{a})); !strings.Contains(body, want) {
 			t.Errorf("%s: %s", a.Subject, body)
 		}
 	}
@@ -43,9 +43,9 @@ func TestWebhookTextNamesClientsAndTopics(t *testing.T) {
 func TestMassFailureHidesNoOtherAlarm(t *testing.T) {
 	t.Parallel()
 	for _, devices := range []int{3, 20, 80, 10_000} {
-		changes := []rest.Alarm{{Name: "rule_alarm", Subject: "burst: acme/north", Text: "burst pipe"}, {Name: "rule_alarm", Subject: "offline: bolt/1", Text: "offline"}}
+		changes := []apitypes.Alarm{{Name: "rule_alarm", Subject: "burst: acme/north", Text: "burst pipe"}, {Name: "rule_alarm", Subject: "offline: bolt/1", Text: "offline"}}
 		for i := range devices {
-			changes = append(changes, rest.Alarm{Name: "rule_alarm", Subject: fmt.Sprint("offline: acme/", i), Text: "offline"})
+			changes = append(changes, apitypes.Alarm{Name: "rule_alarm", Subject: fmt.Sprint("offline: acme/", i), Text: "offline"})
 		}
 		for _, template := range []string{"", "${text}"} {
 			body := (&webhook{config: &config.AlarmWebhook{Body: template}}).render(changes)
@@ -68,11 +68,11 @@ func TestMassFailureHidesNoOtherAlarm(t *testing.T) {
 
 func TestSubscribersGetTheFirstAlarmsOfEachKind(t *testing.T) {
 	t.Parallel()
-	var active []rest.Alarm
+	var active []apitypes.Alarm
 	for i := range 1000 {
-		active = append(active, rest.Alarm{Name: "rule_alarm", Subject: fmt.Sprint("offline: ", i)})
+		active = append(active, apitypes.Alarm{Name: "rule_alarm", Subject: fmt.Sprint("offline: ", i)})
 	}
-	shown := ForSubscribers(append(active, rest.Alarm{Name: "rule_alarm", Subject: "burst: north"}))
+	shown := ForSubscribers(append(active, apitypes.Alarm{Name: "rule_alarm", Subject: "burst: north"}))
 	if len(shown) != 12 || !strings.Contains(shown[10].Text, "rule burst") || !strings.HasSuffix(shown[11].Text, " 990") {
 		t.Errorf("have %+v", shown)
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/wholefile"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // archiveSource is a broker that is running or stopped.
@@ -125,15 +125,15 @@ func checkEngine(found string, cfg *config.Config) error {
 	return nil
 }
 
-var _ restext.Archives = (*Manager)(nil)
+var _ rest.Archives = (*Manager)(nil)
 
 // UseCluster adds a cluster's state to archives, as files by their names in the data directory. Call it before Start.
 func (m *Manager) UseCluster(files func() (map[string][]byte, error)) { m.clusterFiles = files }
 
-// AdminsMayDownload implements restext.Archives.
+// AdminsMayDownload implements rest.Archives.
 func (m *Manager) AdminsMayDownload() bool { return m.config().Backups.AdminsDownloadArchives }
 
-// WriteArchive implements restext.Archives.
+// WriteArchive implements rest.Archives.
 func (m *Manager) WriteArchive(ctx context.Context, w io.Writer) error {
 	made, err := m.writeArchive(ctx, w)
 	if err == nil {
@@ -174,7 +174,7 @@ func (m *Manager) scratchBytes() int64 {
 	return m.storeBytes()
 }
 
-// CreateArchive implements restext.Archives.
+// CreateArchive implements rest.Archives.
 func (m *Manager) CreateArchive(ctx context.Context, name string) (path string, records, damaged int64, err error) {
 	if err := checkManualName(name); err != nil {
 		return "", 0, 0, err
@@ -185,8 +185,8 @@ func (m *Manager) CreateArchive(ctx context.Context, name string) (path string, 
 }
 
 // saveArchive writes an archive to the backup directory. It gets its name only once it is complete.
-func (m *Manager) saveArchive(ctx context.Context, name string) (rest.Backup, error) {
-	b := rest.Backup{Directory: absolute(filepath.Join(m.dir, filepath.Base(name)+archiveSuffix))}
+func (m *Manager) saveArchive(ctx context.Context, name string) (apitypes.Backup, error) {
+	b := apitypes.Backup{Directory: absolute(filepath.Join(m.dir, filepath.Base(name)+archiveSuffix))}
 	if err := cmp.Or(m.checkUnused(name), m.checkSpace(m.dir, m.storeBytes()+m.scratchBytes()+2*minFreeBytes)); err != nil {
 		return b, err
 	}
@@ -207,7 +207,7 @@ func (m *Manager) saveArchive(ctx context.Context, name string) (rest.Backup, er
 	return b, err
 }
 
-// OpenArchive implements restext.Archives.
+// OpenArchive implements rest.Archives.
 func (m *Manager) OpenArchive(name string) (io.ReadCloser, error) {
 	b, err := m.find(name)
 	if err != nil || !b.Archive {

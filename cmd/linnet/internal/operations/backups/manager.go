@@ -24,10 +24,10 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/internal/bytesize"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/slowness"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // minFreeBytes is the free space below which the default engine stops accepting writes.
@@ -78,12 +78,12 @@ func Dir(cfg *config.Config) string {
 
 // Manage adds the backups to the management API's options, and their size to the store's state if that is already set.
 func (m *Manager) Manage(o *rest.Options) {
-	restext.Of(o).Archives = m
+	o.Archives = m
 	if o.Backups = m; m.copy != nil {
 		o.Backup = m.createManual
 	}
 	if store := o.Store; store != nil {
-		o.Store = func() rest.StoreState {
+		o.Store = func() apitypes.StoreState {
 			state := store()
 			state.BackupBytes = m.size()
 			return state
@@ -118,12 +118,12 @@ func (m *Manager) checkUnused(name string) error {
 	return nil
 }
 
-func (m *Manager) createManual(ctx context.Context, name string) (rest.Backup, error) {
+func (m *Manager) createManual(ctx context.Context, name string) (apitypes.Backup, error) {
 	if err := checkManualName(name); err != nil {
-		return rest.Backup{}, err
+		return apitypes.Backup{}, err
 	}
 	if b, _ := m.find(name); b.Archive {
-		return rest.Backup{}, fmt.Errorf("%s already exists; delete it or choose another name", b.Directory)
+		return apitypes.Backup{}, fmt.Errorf("%s already exists; delete it or choose another name", b.Directory)
 	}
 	defer m.rescan()
 	return m.create(ctx, name, minFreeBytes)
@@ -142,9 +142,9 @@ func (m *Manager) checkSpace(dir string, needed int64) error {
 }
 
 // create backs up the store if the disk has enough free space.
-func (m *Manager) create(ctx context.Context, name string, needed int64) (rest.Backup, error) {
+func (m *Manager) create(ctx context.Context, name string, needed int64) (apitypes.Backup, error) {
 	if err := m.checkSpace(m.dir, needed); err != nil {
-		return rest.Backup{}, err
+		return apitypes.Backup{}, err
 	}
 	if m.config().Backups.IncludeKeysAndBans {
 		return m.copy(ctx, name, m.dataDir)
@@ -153,7 +153,7 @@ func (m *Manager) create(ctx context.Context, name string, needed int64) (rest.B
 }
 
 // List returns the complete backups, newest first.
-func (m *Manager) List() ([]rest.BackupInfo, error) {
+func (m *Manager) List() ([]apitypes.BackupInfo, error) {
 	all, err := m.scan()
 	for i := range all {
 		b := &all[i]
@@ -167,7 +167,7 @@ func (m *Manager) List() ([]rest.BackupInfo, error) {
 }
 
 // scan is like List, but reads only the manifests.
-func (m *Manager) scan() (all []rest.BackupInfo, err error) {
+func (m *Manager) scan() (all []apitypes.BackupInfo, err error) {
 	defer m.scans.Begin().End()
 	entries, err := os.ReadDir(m.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -182,36 +182,36 @@ func (m *Manager) scan() (all []rest.BackupInfo, err error) {
 			all = append(all, b)
 		}
 	}
-	slices.SortFunc(all, func(a, b rest.BackupInfo) int {
+	slices.SortFunc(all, func(a, b apitypes.BackupInfo) int {
 		return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(b.Name, a.Name))
 	})
 	return all, err
 }
 
 // find returns fs.ErrNotExist for anything but a backup, since the directory may also hold the operator's files.
-func (m *Manager) find(name string) (rest.BackupInfo, error) {
+func (m *Manager) find(name string) (apitypes.BackupInfo, error) {
 	dir, err := filepath.Abs(filepath.Join(m.dir, name))
 	if err != nil || filepath.Base(dir) != name {
-		return rest.BackupInfo{}, fs.ErrNotExist
+		return apitypes.BackupInfo{}, fs.ErrNotExist
 	}
 	manifest, err := storage.ReadManifest(dir)
 	if err != nil {
 		return findArchive(name, dir+archiveSuffix)
 	}
-	return rest.BackupInfo{Backup: stores.Summarize(dir, manifest), Name: name, Created: manifest.Made, Engine: manifest.Engine, Scheduled: ownerOf(name) != ""}, nil
+	return apitypes.BackupInfo{Backup: stores.Summarize(dir, manifest), Name: name, Created: manifest.Made, Engine: manifest.Engine, Scheduled: ownerOf(name) != ""}, nil
 }
 
-func findArchive(name, path string) (rest.BackupInfo, error) {
+func findArchive(name, path string) (apitypes.BackupInfo, error) {
 	info, err := os.Lstat(path)
 	if err != nil || !info.Mode().IsRegular() {
-		return rest.BackupInfo{}, fs.ErrNotExist
+		return apitypes.BackupInfo{}, fs.ErrNotExist
 	}
 	m, err := readManifest(path)
 	if err != nil {
-		return rest.BackupInfo{}, fs.ErrNotExist
+		return apitypes.BackupInfo{}, fs.ErrNotExist
 	}
-	return rest.BackupInfo{
-		Backup: rest.Backup{Directory: path, Records: m.Records, Damaged: m.Damaged},
+	return apitypes.BackupInfo{
+		Backup: apitypes.Backup{Directory: path, Records: m.Records, Damaged: m.Damaged},
 		Name:   name, Created: m.Created, Engine: m.Engine, Bytes: info.Size(), Scheduled: ownerOf(name) != "", KeysAndBans: true, Archive: true,
 	}, nil
 }
@@ -237,7 +237,7 @@ func (m *Manager) Delete(name string) error {
 
 // remove first moves the backup into a directory that stores.RemovePartial recognizes, so that a crash cannot
 // leave a partial backup in the list. A full disk may have no room for that directory.
-func (m *Manager) remove(b *rest.BackupInfo) error {
+func (m *Manager) remove(b *apitypes.BackupInfo) error {
 	trash, err := os.MkdirTemp(m.dir, "deleted.partial-")
 	if err != nil {
 		return os.RemoveAll(b.Directory)
@@ -246,7 +246,7 @@ func (m *Manager) remove(b *rest.BackupInfo) error {
 }
 
 // rescan updates the time of the last good backup and the state of the disk, and returns this broker's scheduled backups, newest first.
-func (m *Manager) rescan() (own []rest.BackupInfo) {
+func (m *Manager) rescan() (own []apitypes.BackupInfo) {
 	all, _ := m.scan() // an unreadable directory counts as empty, which raises the alarm
 	id := m.readID()
 	var lastGood time.Time

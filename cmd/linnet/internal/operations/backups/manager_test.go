@@ -20,6 +20,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // fixture is a Manager whose backups are only manifests. The scripts of package serve make real ones.
@@ -56,7 +57,7 @@ func (d fakeDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: uint64(d.free.Load())}, nil
 }
 
-func (f *fixture) write(_ context.Context, name, _ string) (rest.Backup, error) {
+func (f *fixture) write(_ context.Context, name, _ string) (apitypes.Backup, error) {
 	dir, m := filepath.Join(f.dir, name), &storage.Manifest{Format: 1, Made: time.Now().UTC()}
 	m.Inventory.Damaged = f.damaged.Load()
 	text, err := json.Marshal(m)
@@ -132,7 +133,7 @@ func TestFailuresKeepTheGoodBackups(t *testing.T) {
 
 func TestBackupThatHangsIsReportedAfterAnHour(t *testing.T) {
 	withFixture(t, config.Backups{Interval: 24 * time.Hour, Keep: 1}, func(f *fixture) {
-		f.copy = func(ctx context.Context, name, other string) (rest.Backup, error) {
+		f.copy = func(ctx context.Context, name, other string) (apitypes.Backup, error) {
 			<-time.After(90 * time.Minute)
 			return f.write(ctx, name, other)
 		}
@@ -158,7 +159,7 @@ func TestMaximumAge(t *testing.T) {
 func TestSizeCountsOnlyBackupsInTheConfiguredDirectory(t *testing.T) {
 	dir := t.TempDir()
 	withFixture(t, config.Backups{Directory: dir}, func(f *fixture) {
-		o := rest.Options{Store: func() rest.StoreState { return rest.StoreState{} }}
+		o := rest.Options{Store: func() apitypes.StoreState { return apitypes.StoreState{} }}
 		f.Manage(&o)
 		_, errBackup := o.Backup(f.t.Context(), "monday")
 		want, errSize := stores.DirSize(dir)

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // maximumAge returns 0 if the age of backups is not monitored.
@@ -38,7 +38,7 @@ func (m *Manager) setStarted(t time.Time) {
 }
 
 // Alarms reports a failed, slow, misplaced or overdue backup. It does not access the disk.
-func (m *Manager) Alarms() []rest.Alarm {
+func (m *Manager) Alarms() []apitypes.Alarm {
 	c := m.config().Backups
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -49,13 +49,13 @@ func (m *Manager) Alarms() []rest.Alarm {
 	catchingUp := c.Interval > 0 && time.Since(m.since) <= limit // after a start, the schedule makes the missed backup
 	switch {
 	case m.failure != nil:
-		return []rest.Alarm{{Name: "backup", Text: "the scheduled backup failed, and " + last, Help: m.failure.Error()}}
+		return []apitypes.Alarm{{Name: "backup", Text: "the scheduled backup failed, and " + last, Help: m.failure.Error()}}
 	case m.scans.IsSlow(), !m.started.IsZero() && time.Since(m.started) > slowBackup:
-		return []rest.Alarm{{Name: "backup", Text: "the backup directory is slow or not responding, and " + last, Help: "check the disk or file server of backups.directory"}}
+		return []apitypes.Alarm{{Name: "backup", Text: "the backup directory is slow or not responding, and " + last, Help: "check the disk or file server of backups.directory"}}
 	case m.misplaced:
-		return []rest.Alarm{m.misplacedAlarm()}
+		return []apitypes.Alarm{m.misplacedAlarm()}
 	case limit > 0 && !m.since.IsZero() && !catchingUp && time.Since(m.lastGood) > limit:
-		return []rest.Alarm{{Name: "backup", Text: last, Help: "run linnet backup, and check backups.interval and backups.maximum_age"}}
+		return []apitypes.Alarm{{Name: "backup", Text: last, Help: "run linnet backup, and check backups.interval and backups.maximum_age"}}
 	}
 	return nil
 }

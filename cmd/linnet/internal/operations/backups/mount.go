@@ -7,7 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/internal/wholefile"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func (m *Manager) diskFile() string {
@@ -39,8 +39,8 @@ func (m *Manager) hasMisplacedBackups() bool {
 	return m.misplaced
 }
 
-func (m *Manager) misplacedAlarm() rest.Alarm {
-	return rest.Alarm{
+func (m *Manager) misplacedAlarm() apitypes.Alarm {
+	return apitypes.Alarm{
 		Name: "backup", Text: absolute(m.dir) + " is no longer on a separate disk, so backups are going to the system or data disk",
 		Help: "move those backups away, mount the disk, and run linnet backup; if the change is intended, delete " + m.diskFile(),
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest"
 )
 
 // keepAccountBindings carries over which tenant each account belongs to, because the accounts stay in the configuration.
@@ -38,7 +38,7 @@ func mergeAccountBindings(archived, current []byte) ([]byte, error) {
 		err = cmp.Or(err, json.Unmarshal(archived, &keys))
 	}
 	idOf := func(e entry) string { id, _ := e["id"].(string); return id }
-	bindings = slices.DeleteFunc(bindings, func(e entry) bool { return !strings.HasPrefix(idOf(e), restext.AccountEntryPrefix) })
+	bindings = slices.DeleteFunc(bindings, func(e entry) bool { return !strings.HasPrefix(idOf(e), rest.AccountEntryPrefix) })
 	if err != nil || len(bindings) == 0 {
 		return nil, err
 	}

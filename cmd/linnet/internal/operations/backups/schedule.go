@@ -17,7 +17,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/wholefile"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -132,16 +132,16 @@ func (m *Manager) runScheduled(ctx context.Context, keep int) (written bool) {
 
 // createScheduled requires room for a full copy. Pebble's backups start as hard links, but grow to that size
 // as the store changes, and the schedule must not fill the store's disk.
-func (m *Manager) createScheduled(ctx context.Context) (rest.Backup, error) {
+func (m *Manager) createScheduled(ctx context.Context) (apitypes.Backup, error) {
 	store, ok := m.store.(*storage.Store)
 	if !ok || m.copy == nil || stores.WriteProblems(store) != nil {
-		return rest.Backup{}, errors.New("the store is not available")
+		return apitypes.Backup{}, errors.New("the store is not available")
 	}
 	id := m.readID()
 	if id == "" {
 		id = fmt.Sprintf("%08x", rand.Uint32())
 		if err := wholefile.Replace(m.idFile(), []byte(id), wholefile.Own); err != nil {
-			return rest.Backup{}, err
+			return apitypes.Backup{}, err
 		}
 	}
 	if m.config().Backups.Archive {

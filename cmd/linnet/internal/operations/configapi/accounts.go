@@ -48,7 +48,7 @@ func (a *api) listAccounts(context.Context, *struct{}) (*body[accountList], erro
 
 func scopesOf(u *config.AdminUser) []string {
 	if len(u.Scopes) == 0 {
-		return []string{string(rest.ScopeAdmin)}
+		return []string{string(apitypes.ScopeAdmin)}
 	}
 	return u.Scopes
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -28,25 +27,25 @@ type Editor struct {
 	// LogLevel is the level in effect, which may be a temporary one.
 	LogLevel slog.Leveler
 	// Edit saves and applies the changes that derive returns, or fails with an UnconfirmedError. No other change happens in between.
-	Edit func(asks Asks, derive func(*config.Config) ([]config.StoredChange, error)) (rest.Reloaded, error)
+	Edit func(asks Asks, derive func(*config.Config) ([]config.StoredChange, error)) (apitypes.Reloaded, error)
 	// Hosts returns the names and addresses that a listener's certificates are valid for.
 	Hosts func(*config.Listener) []string
 	// InternalChain returns a listener's certificate and the broker's CA that has signed it, or nil.
 	InternalChain func(listener string) []*x509.Certificate
 	// Reset discards the stored changes with the given IDs, or all of them.
-	Reset func(ids []string, asks Asks) (removed []string, done rest.Reloaded, err error)
+	Reset func(ids []string, asks Asks) (removed []string, done apitypes.Reloaded, err error)
 }
 
 type api struct {
 	Editor
-	host    restext.Host
+	host    rest.Host
 	server  *mqtt.Server
 	tenants *mqtt.Tenants // nil if they are disabled
 }
 
 // Manage adds the operations to the API's options. All of them require an operator with the admin scope.
 func (e Editor) Manage(o *rest.Options) {
-	restext.AddRoutes(o, "configuration", func(h restext.Host) {
+	o.AddRoutes("configuration", func(h rest.Host) {
 		a := &api{e, h, o.Server, o.Server.Tenants()}
 		huma.Register(h.API, h.Describe("listSettings", http.MethodGet, "/config/settings", "List the settings in effect and their sources"), a.listSettings)
 		patch := a.change("changeSettings", http.MethodPatch, "/config/settings", "Change settings")
@@ -77,7 +76,7 @@ type body[T any] struct{ Body T }
 
 // warned is a response with warnings.
 type warned[T any] struct {
-	restext.Warnings
+	apitypes.Warnings
 	Body T
 }
 
@@ -89,19 +88,19 @@ func problem(err error) error {
 		return nil
 	case errors.Is(err, config.ErrNoStoredChange), errors.Is(err, errNoAccount), errors.Is(err, errNoListener):
 		return huma.Error404NotFound(err.Error())
-	case errors.Is(err, restext.ErrNotReplicated):
+	case errors.Is(err, rest.ErrNotReplicated):
 		return huma.Error503ServiceUnavailable(err.Error())
 	case errors.Is(err, errChangedMeanwhile):
 		return huma.Error412PreconditionFailed(err.Error())
 	case errors.As(err, new(UnconfirmedError)):
 		return huma.NewError(http.StatusPreconditionRequired, err.Error(), &huma.ErrorDetail{Location: "query.disconnect", Message: "must be true to make the change anyway"})
-	case errors.Is(err, restext.ErrBadEntry):
-		return restext.Invalid(err)
+	case errors.Is(err, rest.ErrBadEntry):
+		return rest.Invalid(err)
 	}
 	return huma.Error409Conflict(err.Error())
 }
 
-func invalid(err error) error { return fmt.Errorf("%w: %w", restext.ErrBadEntry, err) }
+func invalid(err error) error { return fmt.Errorf("%w: %w", rest.ErrBadEntry, err) }
 
 func (a *api) listSettings(context.Context, *struct{}) (*body[apitypes.SettingList], error) {
 	cfg := a.Current().WithLogLevel(a.LogLevel.Level())
@@ -118,7 +117,7 @@ type settingsInput struct {
 	Body settingValues
 }
 
-func (a *api) changeSettings(ctx context.Context, in *settingsInput) (*body[rest.Reloaded], error) {
+func (a *api) changeSettings(ctx context.Context, in *settingsInput) (*body[apitypes.Reloaded], error) {
 	if err := config.CheckEditableSettings(in.Body.Settings); err != nil {
 		return nil, problem(invalid(err))
 	}
@@ -141,7 +140,7 @@ func (a *api) changeSettings(ctx context.Context, in *settingsInput) (*body[rest
 		a.host.Audit(ctx, slog.String("before", string(before)), slog.String("after", string(after)))
 		return edits, nil
 	})
-	return &body[rest.Reloaded]{done}, problem(err)
+	return &body[apitypes.Reloaded]{done}, problem(err)
 }
 
 func (a *api) listChanges(context.Context, *struct{}) (*body[apitypes.StoredChangeList], error) {
@@ -171,7 +170,7 @@ func (a *api) reset(ctx context.Context, in *resetInput) (*warned[apitypes.Reset
 	before := a.Current()
 	removed, done, err := a.Reset(in.Body.IDs, in.asks())
 	a.host.Audit(ctx, discarded(before, removed)...)
-	return &warned[apitypes.ResetResult]{*restext.Warn(done.Warnings), apitypes.ResetResult{Reset: append([]string{}, removed...), WaitingForRestart: done.WaitingForRestart}}, problem(err)
+	return &warned[apitypes.ResetResult]{*rest.Warn(done.Warnings), apitypes.ResetResult{Reset: append([]string{}, removed...), WaitingForRestart: done.WaitingForRestart}}, problem(err)
 }
 
 // discarded returns the audit record of a reset: the IDs of the changes, and the definitions from which they can be restored.

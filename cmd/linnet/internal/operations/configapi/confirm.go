@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Confirmation is the part of a request that allows it to disconnect clients.
 type Confirmation struct {
-	restext.Interactive
+	apitypes.Interactive
 	Disconnect bool `query:"disconnect" doc:"Make the change even if it disconnects clients. Otherwise the status is then 428, and nothing changes."`
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -17,14 +16,14 @@ import (
 type DeployedFiles struct {
 	Current func() *config.Config
 	Compare func(context.Context) (config.Drift, error)
-	Reset   func(context.Context) (rest.Reloaded, error)
+	Reset   func(context.Context) (apitypes.Reloaded, error)
 	// AcceptOverridden forgets the run-time changes that the files have overridden, and returns their IDs.
 	AcceptOverridden func() ([]string, error)
 }
 
 // Manage adds the operations to the API's options. All of them require an operator with the admin scope.
 func (f DeployedFiles) Manage(o *rest.Options) {
-	restext.AddRoutes(o, "configuration", func(h restext.Host) {
+	o.AddRoutes("configuration", func(h rest.Host) {
 		describe := func(id, method, path, summary string) huma.Operation {
 			op := h.Describe(id, method, "/config/differences"+path, summary)
 			op.Errors = append(op.Errors, http.StatusConflict, http.StatusServiceUnavailable)
@@ -36,12 +35,12 @@ func (f DeployedFiles) Manage(o *rest.Options) {
 				return &body[config.Drift]{d}, problem(err)
 			})
 		huma.Register(h.API, describe("resetToFiles", http.MethodPost, "/reset", "Discard all run-time changes, and apply this node's deployed files as they are"),
-			func(ctx context.Context, _ *struct{}) (*body[rest.Reloaded], error) {
+			func(ctx context.Context, _ *struct{}) (*body[apitypes.Reloaded], error) {
 				if d, err := f.Compare(ctx); err == nil {
 					h.Audit(ctx, discarded(f.Current(), config.DifferenceIDs(d.Differences))...)
 				}
 				done, err := f.Reset(ctx)
-				return &body[rest.Reloaded]{done}, problem(err)
+				return &body[apitypes.Reloaded]{done}, problem(err)
 			})
 		huma.Register(h.API, describe("acceptOverridden", http.MethodPost, "/accept", "Forget the run-time changes that the files have overridden"),
 			func(ctx context.Context, _ *struct{}) (*body[apitypes.ResetResult], error) {

@@ -12,7 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -129,7 +129,7 @@ func (a *api) editListener(ctx context.Context, id string, c Confirmation, edit 
 	if err != nil {
 		return nil, problem(err)
 	}
-	out, all := &warned[apitypes.ConfigListener]{Warnings: *restext.Warn(done.Warnings)}, a.listenerViews()
+	out, all := &warned[apitypes.ConfigListener]{Warnings: *rest.Warn(done.Warnings)}, a.listenerViews()
 	if i := slices.IndexFunc(all, func(l apitypes.ConfigListener) bool { return l.ID == id }); i >= 0 {
 		out.Body = all[i]
 	}

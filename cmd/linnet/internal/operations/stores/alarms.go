@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 const (
@@ -16,11 +16,11 @@ const (
 )
 
 // Alarms reports a store that does not accept what must be stored, or is near its size limit.
-func Alarms(cfg *config.Store, store mqtt.Store) func() []rest.Alarm {
+func Alarms(cfg *config.Store, store mqtt.Store) func() []apitypes.Alarm {
 	current := stateFunc(cfg.Engine, store)
-	return func() []rest.Alarm {
+	return func() []apitypes.Alarm {
 		if trouble := WriteProblems(store); trouble != nil { // reading the statistics of a hung disk would block
-			return []rest.Alarm{{
+			return []apitypes.Alarm{{
 				Name: "store_down", Critical: true, Text: strings.Join(trouble, "; "),
 				Help: "the broker retries automatically; check the system log for disk errors",
 			}}
@@ -30,9 +30,9 @@ func Alarms(cfg *config.Store, store mqtt.Store) func() []rest.Alarm {
 		}
 		switch s := current(); {
 		case s.Full:
-			return []rest.Alarm{{Name: "store_full", Critical: true, Text: fullText, Help: fullRemedy}}
+			return []apitypes.Alarm{{Name: "store_full", Critical: true, Text: fullText, Help: fullRemedy}}
 		case cfg.Maximum > 0 && s.DiskBytes > cfg.Maximum/10*9:
-			return []rest.Alarm{{Name: "store_nearly_full", Text: fmt.Sprintf("the store is using %d%% of store.maximum_bytes", s.DiskBytes*100/cfg.Maximum), Help: fullRemedy}}
+			return []apitypes.Alarm{{Name: "store_nearly_full", Text: fmt.Sprintf("the store is using %d%% of store.maximum_bytes", s.DiskBytes*100/cfg.Maximum), Help: fullRemedy}}
 		}
 		return nil
 	}

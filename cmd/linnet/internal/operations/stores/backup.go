@@ -17,18 +17,18 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // BackupFunc makes a backup. Unless dataDir is empty, it includes the API keys and bans from there.
-type BackupFunc func(ctx context.Context, name, dataDir string) (rest.Backup, error)
+type BackupFunc func(ctx context.Context, name, dataDir string) (apitypes.Backup, error)
 
 // Backups returns a function that backs up a running broker's store under the directory parent, or nil if the
 // broker stores nothing.
 func Backups(kind string, store mqtt.Store, parent string) BackupFunc {
 	if kind == config.Redis {
-		return func(context.Context, string, string) (rest.Backup, error) {
-			return rest.Backup{}, errors.New(`the store is in Redis; to back it up, run "redis-cli BGSAVE" on the Redis server and copy the resulting file`)
+		return func(context.Context, string, string) (apitypes.Backup, error) {
+			return apitypes.Backup{}, errors.New(`the store is in Redis; to back it up, run "redis-cli BGSAVE" on the Redis server and copy the resulting file`)
 		}
 	}
 	source, ok := store.(*storage.Store)
@@ -36,22 +36,22 @@ func Backups(kind string, store mqtt.Store, parent string) BackupFunc {
 	if !ok || !known {
 		return nil
 	}
-	return func(ctx context.Context, name, dataDir string) (rest.Backup, error) {
+	return func(ctx context.Context, name, dataDir string) (apitypes.Backup, error) {
 		dir := filepath.Join(parent, filepath.Base(name))
 		m, err := storage.Backup(withKeysAndBans{source, dataDir}, dir, engine.Name, engine.Inspect(ctx))
 		if err != nil {
-			return rest.Backup{}, err
+			return apitypes.Backup{}, err
 		}
 		if dir, err = filepath.Abs(dir); err != nil {
-			return rest.Backup{}, err
+			return apitypes.Backup{}, err
 		}
 		return Summarize(dir, m), nil
 	}
 }
 
 // Summarize describes a backup for the management API.
-func Summarize(dir string, m *storage.Manifest) rest.Backup {
-	return rest.Backup{Directory: dir, Records: CountRecords(&m.Inventory), Damaged: m.Inventory.Damaged}
+func Summarize(dir string, m *storage.Manifest) apitypes.Backup {
+	return apitypes.Backup{Directory: dir, Records: CountRecords(&m.Inventory), Damaged: m.Inventory.Damaged}
 }
 
 // Inspect returns an opener for a copy that is read once, alongside a running broker. Reading fails when ctx

@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/internal/slowness"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Speed detects a store that works, but slowly. It measures how long writes wait, so it covers both slow syncs and a
@@ -34,12 +34,12 @@ func (s *Speed) Sample() {
 }
 
 // Alarms reports a slow store, unless it is reported as down.
-func (s *Speed) Alarms() []rest.Alarm {
+func (s *Speed) Alarms() []apitypes.Alarm {
 	isSlow := s.meter.IsSlow() || s.streak.IsSlow()
 	if !isSlow || WriteProblems(s.Store) != nil {
 		return nil
 	}
-	return []rest.Alarm{{
+	return []apitypes.Alarm{{
 		Name: "store_slow", Text: "the store is slow: writes wait half a second or more for the disk, which delays acknowledgments and can pause publishers",
 		Help: "check the disk's latency and I/O limits, or store fewer messages; linnet_store_write_duration_seconds shows the time per write",
 	}}

@@ -10,22 +10,22 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // stateFunc returns a function that reports a store's state for the management API, or nil if there is no
 // store.
-func stateFunc(engine string, store mqtt.Store) func() rest.StoreState {
+func stateFunc(engine string, store mqtt.Store) func() apitypes.StoreState {
 	s, ok := store.(*storage.Store)
 	if !ok {
 		return nil
 	}
-	return func() rest.StoreState {
+	return func() apitypes.StoreState {
 		st, trouble := s.Stats(), WriteProblems(s)
 		n := &st.Committer
-		return rest.StoreState{
+		return apitypes.StoreState{
 			Engine: engine, Up: trouble == nil, Full: st.Full, Synced: st.Durability == kv.Disk,
 			Trouble: strings.Join(trouble, "; "),
 			Commits: n.Commits, Transactions: n.Submissions, WrittenBytes: n.Bytes,
@@ -51,8 +51,8 @@ func (m managed) Manage(o *rest.Options) {
 	o.NotReady = func() []string { return notReady(m.store) }
 	if current := stateFunc(m.config.Store.Engine, m.store); current != nil {
 		o.DiskFree = Disk(m.config.DataDir).free
-		o.Store = func() rest.StoreState { return m.withCapacity(current()) }
-		origin := &restext.Of(o).Store
+		o.Store = func() apitypes.StoreState { return m.withCapacity(current()) }
+		origin := &o.StoreOrigin
 		if origin.CreatedAt = m.createdAt; m.config.Store.Engine != config.Redis {
 			origin.Directory, _ = filepath.Abs(m.config.DataDir) // "" without a working directory
 		}
@@ -60,7 +60,7 @@ func (m managed) Manage(o *rest.Options) {
 }
 
 // withCapacity adds the store's size limit and the disk's capacity.
-func (m managed) withCapacity(s rest.StoreState) rest.StoreState {
+func (m managed) withCapacity(s apitypes.StoreState) apitypes.StoreState {
 	s.MaximumBytes = m.config.Store.Maximum
 	if disk, err := vfs.Default.GetDiskUsage(m.config.DataDir); err == nil {
 		s.DiskFreeBytes, s.DiskTotalBytes = new(int64(disk.AvailBytes)), int64(disk.TotalBytes)

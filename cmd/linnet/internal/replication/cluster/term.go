@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest"
 )
 
 // Term is an unbroken period in which this node leads. It provides the store.
@@ -54,7 +54,7 @@ func (t *Term) Err() error {
 type termEndedError string
 
 func (e termEndedError) Error() string { return kv.ErrFenced.Error() + ": " + string(e) }
-func (termEndedError) Unwrap() []error { return []error{kv.ErrFenced, restext.ErrNotReplicated} }
+func (termEndedError) Unwrap() []error { return []error{kv.ErrFenced, rest.ErrNotReplicated} }
 
 func (t *Term) end(reason string) {
 	t.once.Do(func() {

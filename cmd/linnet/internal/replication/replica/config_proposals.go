@@ -16,8 +16,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/rest"
 )
 
 const (
@@ -53,14 +53,14 @@ type proposalResult struct {
 	Waiting     []string `json:"waiting,omitempty"`     // the settings that the leader applies at its next restart
 }
 
-// unavailableError is a restext.ErrNotReplicated that another node has returned.
+// unavailableError is a rest.ErrNotReplicated that another node has returned.
 type unavailableError string
 
 func (e unavailableError) Error() string { return string(e) }
-func (unavailableError) Unwrap() error   { return restext.ErrNotReplicated }
+func (unavailableError) Unwrap() error   { return rest.ErrNotReplicated }
 
 func notReplicated(err error) error {
-	return fmt.Errorf("%w: %w; when the cluster is healthy, check whether it has the change, and repeat it if not", restext.ErrNotReplicated, err)
+	return fmt.Errorf("%w: %w; when the cluster is healthy, check whether it has the change, and repeat it if not", rest.ErrNotReplicated, err)
 }
 
 func (p *Proposal) add(f config.SharedFile, content revisions.Proposed) {
@@ -258,7 +258,7 @@ func (c *Configuration) watch(ctx context.Context) {
 
 func (c *Configuration) proposeChanges(ctx context.Context) {
 	for _, p := range c.poll() {
-		if _, err := c.Propose(ctx, p); err != nil && !errors.Is(err, restext.ErrNotReplicated) {
+		if _, err := c.Propose(ctx, p); err != nil && !errors.Is(err, rest.ErrNotReplicated) {
 			c.recordRefusal(p, err)
 		}
 	}
@@ -365,7 +365,7 @@ func (c *Configuration) answer(conn net.Conn) {
 	if err == nil {
 		waiting, err = c.applyAsLeader(p)
 	}
-	result := proposalResult{Version: c.version.Load(), Waiting: waiting, Unavailable: errors.Is(err, restext.ErrNotReplicated)}
+	result := proposalResult{Version: c.version.Load(), Waiting: waiting, Unavailable: errors.Is(err, rest.ErrNotReplicated)}
 	if err != nil {
 		result.Error = err.Error()
 	}

@@ -18,9 +18,9 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/hooks/limits"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/testcert"
 )
 
@@ -398,13 +398,13 @@ func TestUsersAndBansNeedQuorum(t *testing.T) {
 	bans := &sharedBans{Bans: adapt.Bans(new(limits.Bans)), files: newMachine(t, node, term).Files}
 	leader.must(node.Close())
 	for range 2 {
-		if _, err := users.Delete("bob"); !errors.Is(err, restext.ErrNotReplicated) {
+		if _, err := users.Delete("bob"); !errors.Is(err, rest.ErrNotReplicated) {
 			t.Errorf("deleting a user without a quorum: %v", err)
 		}
 	}
 	leader.expect("without a quorum", inEffect, bob)
 	leader.expect("without a quorum", leader.path("users"), bob)
-	if err := bans.Add(rest.Ban{ClientID: "a"}); !errors.Is(err, restext.ErrNotReplicated) || len(bans.List()) > 0 {
+	if err := bans.Add(apitypes.Ban{ClientID: "a"}); !errors.Is(err, rest.ErrNotReplicated) || len(bans.List()) > 0 {
 		t.Errorf("a ban without a quorum: %v, %v", err, bans.List())
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/testcert"
 	"github.com/linnetmq/linnet/test/testport"
 )
@@ -140,7 +141,7 @@ func TestCommonFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.Manage(&rest.Options{Keys: keys})
-	if _, _, err := keys.Create("graphs", []rest.Scope{rest.ScopeRead}, time.Time{}); err != nil {
+	if _, _, err := keys.Create("graphs", []apitypes.Scope{apitypes.ScopeRead}, time.Time{}); err != nil {
 		t.Fatal(err)
 	}
 	a.write(datadir.SecretFile, "a secret of a machine\n")
@@ -181,7 +182,7 @@ func TestCommonFiles(t *testing.T) {
 	if err := node.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := keys.Create("late", []rest.Scope{rest.ScopeRead}, time.Time{}); err == nil || len(keys.List()) != 1 {
+	if _, _, err := keys.Create("late", []apitypes.Scope{apitypes.ScopeRead}, time.Time{}); err == nil || len(keys.List()) != 1 {
 		t.Errorf("a key that only this machine has: %v, there are %d", err, len(keys.List()))
 	}
 	a.expect("a key that only this machine has", datadir.KeysFile, "graphs")

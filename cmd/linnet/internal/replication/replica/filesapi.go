@@ -6,9 +6,9 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // A change through the management API is complete when a majority of the cluster's nodes
@@ -30,12 +30,12 @@ type sharedBans struct {
 }
 
 // Add adds a ban and replicates it.
-func (b *sharedBans) Add(ban rest.Ban) error {
+func (b *sharedBans) Add(ban apitypes.Ban) error {
 	return b.change(func() error { return b.Bans.Add(ban) })
 }
 
 // Remove removes a ban and replicates the change.
-func (b *sharedBans) Remove(ban rest.Ban) (found bool, err error) {
+func (b *sharedBans) Remove(ban apitypes.Ban) (found bool, err error) {
 	err = b.change(func() (err error) {
 		found, err = b.Bans.Remove(ban)
 		return err
@@ -60,8 +60,8 @@ func (b *sharedBans) change(do func() error) error {
 	return nil
 }
 
-func (b *sharedBans) restore(before []rest.Ban) (err error) {
-	missing := map[rest.Ban]bool{}
+func (b *sharedBans) restore(before []apitypes.Ban) (err error) {
+	missing := map[apitypes.Ban]bool{}
 	for _, ban := range before {
 		missing[ban] = true
 	}
@@ -105,7 +105,7 @@ func (u sharedUsers) Set(username, password string) (replaced bool, err error) {
 
 // SetReadOnly is like Set, and also prohibits the user from publishing.
 func (u sharedUsers) SetReadOnly(username, password string) (replaced bool, err error) {
-	return u.change(func(f rest.UserFile) (bool, error) { return restext.SetReadOnly(f, username, password) })
+	return u.change(func(f rest.UserFile) (bool, error) { return f.SetReadOnly(username, password) })
 }
 
 // Delete removes a user everywhere.
@@ -129,5 +129,3 @@ func (u sharedUsers) change(do func(rest.UserFile) (bool, error)) (existed bool,
 	}
 	return existed, err
 }
-
-var _ restext.ReadOnlySetter = sharedUsers{}

@@ -6,16 +6,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Alarms returns the cluster's problems.
-func (m *Replica) Alarms() (all []rest.Alarm) {
+func (m *Replica) Alarms() (all []apitypes.Alarm) {
 	s := m.state()
 	all = divergenceAlarms(m.Status())
 	add := func(subject string, problems []string) {
 		if len(problems) > 0 {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "cluster", Subject: subject, Text: strings.Join(problems, "; "), Help: "run linnet cluster status to see all nodes",
 			})
 		}
@@ -34,7 +34,7 @@ func (m *Replica) Alarms() (all []rest.Alarm) {
 	return all
 }
 
-func clusterWarnings(s rest.ClusterState) []string {
+func clusterWarnings(s apitypes.ClusterState) []string {
 	all := slices.Clone(s.Problems)
 	for i := range s.Machines {
 		for _, p := range s.Machines[i].Problems {
@@ -49,7 +49,7 @@ const redundancyInterval = 5 * time.Second
 
 // watchRedundancy warns when the loss of one more node would end the service, until stop is
 // called.
-func watchRedundancy(state func() rest.ClusterState, log *slog.Logger) (stop func()) {
+func watchRedundancy(state func() apitypes.ClusterState, log *slog.Logger) (stop func()) {
 	warned := false
 	return every(redundancyInterval, func() {
 		s := state()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func TestLocalAPIAnswersOnlyForTheNode(t *testing.T) {
@@ -15,7 +16,7 @@ func TestLocalAPIAnswersOnlyForTheNode(t *testing.T) {
 	const secret = "0123456789abcdefghij"
 	api, err := newLocalAPI(&rest.Options{
 		Secret: secret, Logger: slog.New(slog.DiscardHandler), Metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}),
-		Reload: func(context.Context) (rest.Reloaded, error) { return rest.Reloaded{}, nil },
+		Reload: func(context.Context) (apitypes.Reloaded, error) { return apitypes.Reloaded{}, nil },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -3,7 +3,7 @@ package replica
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func machineGauge(name, help string) *prometheus.Desc {
@@ -52,7 +52,7 @@ func (m *Replica) Describe(to chan<- *prometheus.Desc) {
 	}
 }
 
-func collectLoad(to chan<- prometheus.Metric, l *rest.ClusterLoad, node, kind string) {
+func collectLoad(to chan<- prometheus.Metric, l *apitypes.ClusterLoad, node, kind string) {
 	if l == nil {
 		return
 	}

@@ -15,8 +15,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Reloads, restarts, upgrades and requests with scope=node are about the node that receives them. The node cannot pick them out of
@@ -25,11 +25,11 @@ import (
 
 // ReloadRequest asks a follower or an edge node to reload. The receiver must call Reply once.
 type ReloadRequest struct {
-	Override bool // see restext.WithOverride
+	Override bool // see rest.WithOverride
 	Reset    bool // see Configuration.ResetProposal
 	// Compared, if set, asks only for the differences from the node's files. A data node calls it before Reply.
 	Compared func(config.Drift)
-	Reply    func(rest.Reloaded, error)
+	Reply    func(apitypes.Reloaded, error)
 }
 
 // Reloads delivers the reload requests of the management API.
@@ -39,11 +39,11 @@ func (g *gateway) Reloads() <-chan ReloadRequest { return g.reloads }
 const reloadWait = 10 * time.Second
 
 // reload implements rest.Options.Reload.
-func (g *gateway) reload(ctx context.Context) (rest.Reloaded, error) {
-	return g.request(ctx, ReloadRequest{Override: restext.Overrides(ctx)})
+func (g *gateway) reload(ctx context.Context) (apitypes.Reloaded, error) {
+	return g.request(ctx, ReloadRequest{Override: rest.Overrides(ctx)})
 }
 
-func (g *gateway) resetToFiles(ctx context.Context) (rest.Reloaded, error) {
+func (g *gateway) resetToFiles(ctx context.Context) (apitypes.Reloaded, error) {
 	return g.request(ctx, ReloadRequest{Reset: true})
 }
 
@@ -58,16 +58,16 @@ func RelayedDifferences(ctx context.Context) (*config.Drift, error) {
 }
 
 // PassBackReset is like PassBackRelayed for a reset to the deployed files.
-func PassBackReset(local func(context.Context) (rest.Reloaded, error)) func(context.Context) (rest.Reloaded, error) {
+func PassBackReset(local func(context.Context) (apitypes.Reloaded, error)) func(context.Context) (apitypes.Reloaded, error) {
 	return passBack(http.MethodPost, "/reset", local)
 }
 
 // request delivers a request, and waits for the reply.
-func (g *gateway) request(ctx context.Context, r ReloadRequest) (done rest.Reloaded, err error) {
+func (g *gateway) request(ctx context.Context, r ReloadRequest) (done apitypes.Reloaded, err error) {
 	ctx, cancel := context.WithTimeout(ctx, reloadWait)
 	defer cancel()
 	finished := make(chan struct{})
-	r.Reply = func(result rest.Reloaded, e error) { done, err = result, e; close(finished) }
+	r.Reply = func(result apitypes.Reloaded, e error) { done, err = result, e; close(finished) }
 	select {
 	case g.reloads <- r:
 		<-finished
@@ -119,7 +119,7 @@ func callBack(ctx context.Context, method, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if restext.Overrides(ctx) {
+	if rest.Overrides(ctx) {
 		request.URL.RawQuery = "override"
 	}
 	conn, err := cluster.CallBack(from.via)
@@ -163,8 +163,8 @@ func passBack[T any](method, path string, local func(context.Context) (T, error)
 // callbackHandler answers the requests of passBack.
 func callbackHandler[T any](operation func(context.Context) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		switch result, err := operation(restext.WithOverride(r.Context(), r.URL.Query().Has("override"))); {
-		case errors.Is(err, restext.ErrNotReplicated):
+		switch result, err := operation(rest.WithOverride(r.Context(), r.URL.Query().Has("override"))); {
+		case errors.Is(err, rest.ErrNotReplicated):
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusConflict)

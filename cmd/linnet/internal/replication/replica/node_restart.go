@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -43,7 +42,7 @@ func (g *gateway) requestRestart(ctx context.Context, upgrade bool) (version str
 
 // manageNode adds the operations on this node to the API that it serves without a leader.
 func (g *gateway) manageNode(o *rest.Options) {
-	o.Reload, o.Upgrade, restext.Of(o).GatewayNode = g.reload, g.upgrade, g.describeNode
+	o.Reload, o.Upgrade, o.GatewayNode = g.reload, g.upgrade, g.describeNode
 	o.Restart = func(ctx context.Context) error {
 		_, err := g.restart(ctx)
 		return err
@@ -60,5 +59,5 @@ func PassBackRelayed(o *rest.Options) {
 		return err
 	}
 	o.Reload, o.Upgrade = passBack(http.MethodPost, "/reload", o.Reload), passBack(http.MethodPost, "/upgrade", o.Upgrade)
-	restext.Of(o).GatewayNode = passBack(http.MethodGet, "/node", func(context.Context) (*apitypes.Node, error) { return nil, nil })
+	o.GatewayNode = passBack(http.MethodGet, "/node", func(context.Context) (*apitypes.Node, error) { return nil, nil })
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/wholefile"
+	"github.com/linnetmq/linnet/rest"
 )
 
 // managedUsers is the format of datadir.ManagedUsersFile.
@@ -85,7 +85,7 @@ func (c *Configuration) restoreProblemsLocked() []string {
 func (c *Configuration) seedFilesLocked(term *cluster.Term) error {
 	files := newFiles(c.node, c.current, c.log())
 	files.term = term
-	if err := files.uploadAll(); errors.Is(err, restext.ErrNotReplicated) {
+	if err := files.uploadAll(); errors.Is(err, rest.ErrNotReplicated) {
 		return err
 	}
 	return nil

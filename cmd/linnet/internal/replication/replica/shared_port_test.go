@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/testcert"
 )
 
@@ -60,7 +60,7 @@ func newTestNode(t *testing.T) *testNode {
 	n.wg.Go(func() {
 		select {
 		case reply := <-n.reloads:
-			reply.Reply(rest.Reloaded{Changed: []string{"reloaded"}}, nil)
+			reply.Reply(apitypes.Reloaded{Changed: []string{"reloaded"}}, nil)
 		case <-t.Context().Done():
 		}
 	})

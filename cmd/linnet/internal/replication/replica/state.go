@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // clusterAPI implements rest.Cluster.
@@ -30,7 +31,7 @@ func (m *Replica) ClusterAPI(transfer func(node string)) rest.Cluster {
 }
 
 // State implements rest.Cluster.
-func (c *clusterAPI) State() rest.ClusterState {
+func (c *clusterAPI) State() apitypes.ClusterState {
 	s := c.member.state()
 	var err error
 	if s.Revoked, err = c.member.Revoked(); err != nil {
@@ -78,16 +79,16 @@ func toRESTError(err error) error {
 	return err
 }
 
-func (m *Replica) state() rest.ClusterState {
+func (m *Replica) state() apitypes.ClusterState {
 	s := clusterState(m.Status())
 	s.Shedding = m.shedding.Load()
 	return s
 }
 
 // clusterState reports problems and their remedies, for each node and for the whole cluster.
-func clusterState(s cluster.Status) rest.ClusterState {
+func clusterState(s cluster.Status) apitypes.ClusterState {
 	own := &s.Machines[0]
-	v := rest.ClusterState{Clustered: true, Machine: own.Address, Leader: s.Leader, Spare: max(s.Spare(), 0), Machines: []rest.ClusterMachine{}, Problems: []string{}}
+	v := apitypes.ClusterState{Clustered: true, Machine: own.Address, Leader: s.Leader, Spare: max(s.Spare(), 0), Machines: []apitypes.ClusterMachine{}, Problems: []string{}}
 	v.ID, v.RestartBlockers = s.Cluster, s.RestartBlockers()
 	knowsVoters := slices.ContainsFunc(s.Machines, func(m cluster.Machine) bool { return m.Vote })
 	switch {
@@ -115,7 +116,7 @@ func clusterState(s cluster.Status) rest.ClusterState {
 	}
 	for i := range s.Machines {
 		m := &s.Machines[i]
-		one := rest.ClusterMachine{
+		one := apitypes.ClusterMachine{
 			Address: m.Address, State: nodeState(m, s.Leader), Release: m.Release, Heard: m.Heard,
 			Behind: m.Behind, Free: m.Free, Ahead: m.Ahead.Seconds(), Problems: []string{},
 		}
@@ -144,10 +145,10 @@ func isForeign(s *cluster.Status) bool {
 const divergedRemedy = "while all other nodes are healthy, stop the node, move its data directory aside, and start it with an empty directory"
 
 // divergenceAlarms reports the replicas that differ.
-func divergenceAlarms(s cluster.Status) (all []rest.Alarm) {
+func divergenceAlarms(s cluster.Status) (all []apitypes.Alarm) {
 	for i := range s.Machines {
 		if m := &s.Machines[i]; m.Diverged {
-			all = append(all, rest.Alarm{
+			all = append(all, apitypes.Alarm{
 				Name: "replicas_differ", Subject: m.Address, Critical: true, Help: divergedRemedy,
 				Text: "the data of " + m.Address + " differs from that of other nodes, so clients would see other data after a failover",
 			})
@@ -157,19 +158,19 @@ func divergenceAlarms(s cluster.Status) (all []rest.Alarm) {
 }
 
 // restLoad returns nil for a node whose release does not report its load.
-func restLoad(l cluster.Load) *rest.ClusterLoad {
+func restLoad(l cluster.Load) *apitypes.ClusterLoad {
 	if l.Cores == 0 {
 		return nil
 	}
-	return &rest.ClusterLoad{Clients: l.Clients, CPU: l.CPU, Cores: l.Cores, Memory: l.Memory}
+	return &apitypes.ClusterLoad{Clients: l.Clients, CPU: l.CPU, Cores: l.Cores, Memory: l.Memory}
 }
 
 // edgeStates describes the edge nodes. It makes their names unique, since those identify metrics and alarms.
-func edgeStates(edges []cluster.EdgeStatus) (all []rest.ClusterEdge) {
+func edgeStates(edges []cluster.EdgeStatus) (all []apitypes.ClusterEdge) {
 	taken := map[string]bool{}
 	for i := range edges {
 		e := &edges[i]
-		one := rest.ClusterEdge{
+		one := apitypes.ClusterEdge{
 			Name: e.Name, State: "serving", Address: e.Remote, Certificate: e.Certificate, Release: e.Release,
 			Joined: e.Joined, Heard: e.Heard, Load: restLoad(e.Load), Problems: []string{},
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
-	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/logbuffer"
 )
 
@@ -182,7 +182,7 @@ func TestWatchReserve(t *testing.T) {
 		var spare atomic.Int64
 		spare.Store(1)
 		log := new(logbuffer.Buffer)
-		stop := watchRedundancy(func() rest.ClusterState { return rest.ClusterState{Spare: int(spare.Load())} }, slog.New(slog.NewTextHandler(log, nil)))
+		stop := watchRedundancy(func() apitypes.ClusterState { return apitypes.ClusterState{Spare: int(spare.Load())} }, slog.New(slog.NewTextHandler(log, nil)))
 		defer stop()
 		for _, step := range []struct{ spare, lines int64 }{{1, 0}, {0, 1}, {0, 1}, {1, 2}} {
 			spare.Store(step.spare)

@@ -1,4 +1,4 @@
-package restext
+package apitypes
 
 import (
 	"net/http"
@@ -13,24 +13,6 @@ const WarningHeader = "Linnet-Warning"
 // Warnings is a response without a body.
 type Warnings struct {
 	Warnings string `header:"Linnet-Warning" doc:"Why the change may not have the intended effect, as a comma-separated list of percent-encoded messages."`
-}
-
-// headerRoom is what a list may take of the 4 KiB that proxies allow for headers.
-const headerRoom = 2500
-
-// Warn returns a response with as many of the messages as fit.
-func Warn(messages []string) *Warnings {
-	var encoded []string
-	room := headerRoom
-	for _, m := range messages {
-		text := strings.ReplaceAll(url.PathEscape(m), "%20", " ")
-		if room -= len(text); room < 0 {
-			encoded = append(encoded, "further warnings are in the log")
-			break
-		}
-		encoded = append(encoded, text)
-	}
-	return &Warnings{strings.Join(encoded, ",")}
 }
 
 // WarningsIn returns the messages of a response.

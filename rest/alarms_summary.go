@@ -1,16 +1,8 @@
-package restext
+package rest
 
 import (
 	"strconv"
 	"strings"
-)
-
-// The values of rest.Alarm.EndReason.
-const (
-	AlarmResolved  = "resolved"
-	AlarmExpired   = "expired"
-	AlarmDismissed = "dismissed"
-	AlarmWithdrawn = "withdrawn"
 )
 
 // AlarmKind returns what similar alarms have in common: their name, and their rule if one has raised them.
