@@ -39,7 +39,7 @@ func (p *provenance) nonLocalReason() string {
 		return "the request headers show that an HTTP proxy forwarded it"
 	case !p.forLocalhost:
 		return "the Host header is not localhost, which suggests a proxy"
-	case p.origin != "" && !LocalOrigin(p.origin):
+	case p.origin != "" && !localOrigin(p.origin):
 		return "the request came from a page at " + p.origin
 	case !p.trustedPeer:
 		return "HTTP requests and WebSockets from a loopback address may have been forwarded by a local HTTP proxy; if no proxy on this host hides its " +
@@ -52,10 +52,6 @@ var _ conninfo.Locator = (*WebsocketConn)(nil)
 
 // Elsewhere returns why the client is not treated as local, or "" if it is. See the function Elsewhere.
 func (c *WebsocketConn) Elsewhere() string { return c.from.nonLocalReason() }
-
-// Foreign reports whether the client is not treated as local, even though it has a loopback address.
-// Elsewhere returns the reason.
-func (c *WebsocketConn) Foreign() bool { return c.Elsewhere() != "" }
 
 // LocalRequest reports whether an HTTP request comes from a process on this host, as determined by Elsewhere.
 func LocalRequest(r *http.Request) bool { return Elsewhere(r) == "" }
@@ -110,9 +106,9 @@ func ConnContext(trusted ...netip.Prefix) func(context.Context, net.Conn) contex
 	}
 }
 
-// LocalOrigin reports whether the host of a web origin is localhost, a subdomain of it, or a loopback
+// localOrigin reports whether the host of a web origin is localhost, a subdomain of it, or a loopback
 // address.
-func LocalOrigin(origin string) bool {
+func localOrigin(origin string) bool {
 	u, err := url.Parse(origin)
 	return err == nil && localHost(u)
 }

@@ -61,7 +61,7 @@ func TestRequestElsewhere(t *testing.T) {
 				ask(t, l.Address(), "GET /page HTTP/1.1\r\nHost: "+tt.host+"\r\n"+tt.header+"\r\n\r\n")
 				page := receive(t, found, "the request")
 				if trusted != "127.0.0.1/32" {
-					if !ws.Foreign() || page == "" {
+					if ws.Elsewhere() == "" || page == "" {
 						t.Errorf("taken for this machine's: WebSocket %q, page %q", ws.Elsewhere(), page)
 					}
 					return

@@ -35,8 +35,8 @@ import (
 // such an ID.
 const CollectorPrefix = "linnet:"
 
-// ErrCollectorExists is returned by AddCollector for a ClientID that is in use.
-var ErrCollectorExists = errors.New("mqtt: a collector with this client ID already exists")
+// errCollectorExists is returned by AddCollector for a ClientID that is in use.
+var errCollectorExists = errors.New("mqtt: a collector with this client ID already exists")
 
 // CollectorOptions specify which messages a Collector receives, and the limits of its queue. For every field
 // except Filters, the zero value selects the default.
@@ -234,7 +234,7 @@ func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, 
 	}
 	c := s.collectors.claim(clientID, &o)
 	if c == nil {
-		return nil, fmt.Errorf("collector %q: %w", clientID, ErrCollectorExists)
+		return nil, fmt.Errorf("collector %q: %w", clientID, errCollectorExists)
 	}
 	s.collectors.epoch.Add(1)
 	s.mu.Lock()

@@ -238,7 +238,7 @@ func (s *Server) newConsumerGroup(name string, o ConsumerGroupOptions) (g *Consu
 	}
 	c, err := s.AddCollector(g.findQueue(), g.options.Load().forCollector())
 	g.collector.Store(c)
-	if errors.Is(err, ErrCollectorExists) {
+	if errors.Is(err, errCollectorExists) {
 		err = ErrConsumerGroupExists
 	}
 	return g, err

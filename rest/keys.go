@@ -25,8 +25,8 @@ import (
 
 func keyScopes() []apitypes.Scope { return append(apitypes.Scopes(), apitypes.ScopeCertificates) }
 
-// ErrNoSuchKey is returned for the ID of a key that does not exist.
-var ErrNoSuchKey = errors.New("no API key with this ID")
+// errNoSuchKey is returned for the ID of a key that does not exist.
+var errNoSuchKey = errors.New("no API key with this ID")
 
 // storedKey is an entry of the key file. It holds the token's hash, never the token. Tokens are 256 random
 // bits, so an unsalted hash cannot be reversed by guessing.
@@ -154,7 +154,7 @@ func (k *Keys) Revoke(id string) error {
 	defer k.mu.Unlock()
 	old := k.list[id]
 	if old == nil {
-		return ErrNoSuchKey
+		return errNoSuchKey
 	}
 	delete(k.list, id)
 	return k.changeLocked(func() { k.list[id] = old })

@@ -35,8 +35,8 @@ func (l *Login) May(scope apitypes.Scope) bool { return l.who.may(scope) }
 // is suspended, and after it is deleted. See also Handler.SetAccounts.
 func (l *Login) Valid() bool { return l.keys.stillValid(l.who) }
 
-// ErrWrongLogin is returned by LogIn for a wrong username, password or API key.
-var ErrWrongLogin = errors.New("incorrect username or password")
+// errWrongLogin is returned by LogIn for a wrong username, password or API key.
+var errWrongLogin = errors.New("incorrect username or password")
 
 // ThrottledError is the error of LogIn after too many failures.
 type ThrottledError struct {
@@ -61,7 +61,7 @@ func (h *Handler) LogIn(r *http.Request, username, password string) (*Login, err
 		return nil, &ThrottledError{wait}
 	case who == nil:
 		h.auditor.recordFailedLogin(r, username, http.StatusUnauthorized)
-		return nil, ErrWrongLogin
+		return nil, errWrongLogin
 	}
 	if err := h.bindTenant(who); err != nil {
 		h.auditor.recordFailedLogin(r, who.name, http.StatusForbidden)

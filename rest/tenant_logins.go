@@ -140,7 +140,7 @@ func (l *tenantLogins) check(who *identity, t *mqtt.Tenant) error {
 	l.keys.mu.RUnlock()
 	switch {
 	case !current: // it has changed during this request
-		return ErrWrongLogin
+		return errWrongLogin
 	case !l.admits(id, t):
 		return fmt.Errorf(`this account belongs to an earlier tenant named %q; to reuse it, the broker's operator must change its password, and run "linnet keys revoke %s"`, who.tenant, id)
 	case !l.admits(passwordID, t):

@@ -221,7 +221,7 @@ func problemOf(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, mqtt.ErrNoSession), errors.Is(err, ErrNoSuchKey), errors.Is(err, ErrNoBridge), errors.Is(err, ErrNotRefused), errors.Is(err, mqtt.ErrNoTenant):
+	case errors.Is(err, mqtt.ErrNoSession), errors.Is(err, errNoSuchKey), errors.Is(err, ErrNoBridge), errors.Is(err, ErrNotRefused), errors.Is(err, mqtt.ErrNoTenant):
 		return huma.Error404NotFound(err.Error())
 	case errors.Is(err, errTenantsOff):
 		return huma.Error501NotImplemented(err.Error())

@@ -15,11 +15,7 @@ type Private []string
 
 // WithoutRules is the decision when there are no rules at all: everything is allowed, except subscribing to
 // and receiving the presence events of clients.
-func WithoutRules(action Action, topic string) Verdict {
-	return Private(nil).WithoutRules(action, topic)
-}
-
-// WithoutRules is like the function of that name, and also denies reading the topics in p.
+// It also denies reading the topics in p.
 func (p Private) WithoutRules(action Action, topic string) Verdict {
 	rel := p.relate(&Request{Action: action, Topic: topic})
 	if rel == covers {

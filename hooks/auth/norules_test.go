@@ -29,7 +29,7 @@ func TestWithoutRules(t *testing.T) {
 		{auth.Subscribe, auth.EMQXEvents, mqtt.Allow, false},
 		{auth.Publish, "a", mqtt.Allow, false},
 	} {
-		if v := auth.WithoutRules(tt.action, tt.topic); v.Decision != tt.want || v.Narrower != tt.narrower || !v.NoRules || v.Rule == "" {
+		if v := auth.Private(nil).WithoutRules(tt.action, tt.topic); v.Decision != tt.want || v.Narrower != tt.narrower || !v.NoRules || v.Rule == "" {
 			t.Errorf("%v %s: %+v", tt.action, tt.topic, v)
 		}
 	}

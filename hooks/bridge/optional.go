@@ -37,7 +37,7 @@ type NewStoreReporter interface {
 
 // RetainedQueue is a OfflineState that lets its target synchronize retained messages.
 type RetainedQueue interface {
-	InboundQueue
+	inboundQueue
 
 	// ObserveRetained may be called only from OfflineFilter. Connections then no longer begin with all retained
 	// messages. Unless f is nil, it is called for each retained message that is about to be queued, and must not block.
@@ -64,8 +64,8 @@ type RetainedQueue interface {
 	ReportSync(state string)
 }
 
-// InboundQueue is the part of a RetainedQueue that concerns the delivery of inbound messages.
-type InboundQueue interface {
+// inboundQueue is the part of a RetainedQueue that concerns the delivery of inbound messages.
+type inboundQueue interface {
 	// HasSubscriber reports whether a topic has a subscriber other than the
 	HasSubscriber(topic string) bool
 	// CountUndelivered counts an inbound message as dropped: as expired for ErrExpired, and otherwise as refused.

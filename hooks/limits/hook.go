@@ -115,22 +115,6 @@ func (h *Hook) addPart(part any) {
 	}
 }
 
-// SetListenerOptions replaces ListenerConnections and ListenerRates with those of o, and ignores its other fields. They
-// apply to new connections. After an error nothing has changed.
-func (h *Hook) SetListenerOptions(o *Options) error {
-	defer h.enforceRates()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	previous := h.settings.Load()
-	changed := previous.Options
-	changed.ListenerConnections, changed.ListenerRates = o.ListenerConnections, o.ListenerRates
-	next, err := newSettings(&changed, previous)
-	if err == nil {
-		h.settings.Store(next)
-	}
-	return err
-}
-
 // Bans returns the list of bans.
 func (h *Hook) Bans() *Bans { return h.bans }
 

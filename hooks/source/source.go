@@ -19,8 +19,8 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// ClientPrefix is the prefix of the ClientID that a source publishes under; its name follows.
-const ClientPrefix = mqtt.CollectorPrefix + "source:"
+// clientPrefix is the prefix of the ClientID that a source publishes under; its name follows.
+const clientPrefix = mqtt.CollectorPrefix + "source:"
 
 // Options specifies where a Source reads records, and how it converts them to messages.
 type Options struct {
@@ -128,7 +128,7 @@ func (s *Source) Change(o Options) error {
 	s.close()
 	o.Origin.Open(&Intake{
 		source: s, translator: t, server: s.server, notebook: s.server.Notebook("sources"),
-		client: s.server.NewClient(nil, "local", ClientPrefix+s.name, true),
+		client: s.server.NewClient(nil, "local", clientPrefix+s.name, true),
 	})
 	s.open.Store(&o)
 	return nil

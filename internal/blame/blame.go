@@ -51,8 +51,8 @@ func (d *Destinations) Accepted(name string, message any) {
 	d.record.add(hash(d.scope, name), position)
 }
 
-// HasWorked reports whether a destination has ever accepted a message.
-func (d *Destinations) HasWorked(name string) bool {
+// hasWorked reports whether a destination has ever accepted a message.
+func (d *Destinations) hasWorked(name string) bool {
 	return d != nil && d.record.last(hash(d.scope, name)) > 0
 }
 
@@ -62,7 +62,7 @@ func (d *Destinations) Judge(name string) Verdict {
 	switch {
 	case d != nil && d.record.bridge.Load() != nil:
 		return Hold
-	case d == nil || d.HasWorked(name):
+	case d == nil || d.hasWorked(name):
 		return Outage
 	}
 	return MessageFault
@@ -114,7 +114,7 @@ func (d *Destinations) Behind(name string, message any) error {
 	}
 	err := bridge.Behind(message, hash(d.scope, name))
 	if r := RefusalOf(err); r != nil {
-		r.Worked = d.HasWorked(name) // a message that was in flight at the refusal may have been accepted
+		r.Worked = d.hasWorked(name) // a message that was in flight at the refusal may have been accepted
 	}
 	return err
 }

@@ -28,7 +28,7 @@ type Info struct {
 
 // Of describes a connection that the listener with the given ID has accepted.
 func Of(listener string, client net.Conn) *Info {
-	p := &Info{Listener: listener, Remote: AddressOf(client.RemoteAddr()), Local: AddressOf(client.LocalAddr()), Elsewhere: Elsewhere(client)}
+	p := &Info{Listener: listener, Remote: addressOf(client.RemoteAddr()), Local: addressOf(client.LocalAddr()), Elsewhere: Elsewhere(client)}
 	state := TLSState(client)
 	if state == nil {
 		if cert := Certificate(client); cert != nil {
@@ -72,8 +72,8 @@ type Address struct {
 	Text string `json:"text"`
 }
 
-// AddressOf converts an address, which may be nil.
-func AddressOf(a net.Addr) Address {
+// addressOf converts an address, which may be nil.
+func addressOf(a net.Addr) Address {
 	if a == nil {
 		return Address{}
 	}

@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// A part is slow if operations that take at least Threshold were running in slowSeconds of the last windowSeconds.
+// A part is slow if operations that take at least threshold were running in slowSeconds of the last windowSeconds.
 const (
-	Threshold     = 500 * time.Millisecond
+	threshold     = 500 * time.Millisecond
 	slowSeconds   = 10
 	windowSeconds = 30
 )
@@ -75,7 +75,7 @@ func (o Operation) End() {
 
 // Observe records an operation that has taken this long until now.
 func (m *Meter) Observe(took time.Duration) {
-	if took >= Threshold {
+	if took >= threshold {
 		m.mark(min(int(took.Round(time.Second)/time.Second), windowSeconds))
 	}
 }

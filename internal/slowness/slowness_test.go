@@ -12,9 +12,9 @@ func TestMeter(t *testing.T) {
 		took, pause time.Duration
 		want        bool
 	}{
-		{"busy with quick operations", Threshold - 1, 0, false},
+		{"busy with quick operations", threshold - 1, 0, false},
 		{"occasional hiccups", 4 * time.Second, 20 * time.Second, false},
-		{"always a little slow", Threshold, 0, true},
+		{"always a little slow", threshold, 0, true},
 		{"slow half of the time", 3 * time.Second, 3 * time.Second, true},
 		{"stopped", time.Hour, 0, true},
 	} {

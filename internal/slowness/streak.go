@@ -7,7 +7,7 @@ import (
 
 const slowStreak = 4
 
-// Streak detects a slow part that is used too seldom for a Meter: slowStreak operations in a row have taken Threshold,
+// Streak detects a slow part that is used too seldom for a Meter: slowStreak operations in a row have taken threshold,
 // each within the window of the one before. The zero value is ready for concurrent use.
 type Streak struct {
 	mu     sync.Mutex
@@ -19,10 +19,10 @@ type Streak struct {
 func (s *Streak) Observe(took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if took < Threshold || time.Now().After(s.until) {
+	if took < threshold || time.Now().After(s.until) {
 		s.length = 0
 	}
-	if took >= Threshold {
+	if took >= threshold {
 		s.length++
 		s.until = time.Now().Add(windowSeconds * time.Second)
 	}

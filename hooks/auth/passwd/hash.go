@@ -21,8 +21,8 @@ const (
 // SHA512 is Mosquitto's old kind, which can be verified but not created.
 const SHA512 Kind = "sha512"
 
-// Kinds returns the kinds that Hash can create, the default first.
-func Kinds() []Kind { return []Kind{Argon2id, Bcrypt, PBKDF2SHA512} }
+// allKinds returns the kinds that Hash can create, the default first.
+func allKinds() []Kind { return []Kind{Argon2id, Bcrypt, PBKDF2SHA512} }
 
 // hash is a password hash from one line.
 type hash interface {
@@ -80,7 +80,7 @@ func Hash(kind Kind, password []byte) (string, error) {
 		return makePBKDF2(password, pbkdf2Rounds)
 	default: // SHA512 too
 	}
-	return "", fmt.Errorf("cannot generate hash type %q; use one of %v", kind, Kinds())
+	return "", fmt.Errorf("cannot generate hash type %q; use one of %v", kind, allKinds())
 }
 
 // NewSecret generates a random password of 130 bits, for a device, and its encoded hash. The hash costs

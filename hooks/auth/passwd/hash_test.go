@@ -45,7 +45,7 @@ func TestHashesOfOthers(t *testing.T) {
 
 func TestHashRoundTrip(t *testing.T) {
 	t.Parallel()
-	for _, kind := range Kinds() {
+	for _, kind := range allKinds() {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			password := []byte("pass:wörd$ \x00\xff")
@@ -172,7 +172,7 @@ func TestParseHashRefuses(t *testing.T) {
 
 // BenchmarkVerify measures what a login costs.
 func BenchmarkVerify(b *testing.B) {
-	for _, kind := range Kinds() {
+	for _, kind := range allKinds() {
 		b.Run(string(kind), func(b *testing.B) {
 			encoded, err := Hash(kind, []byte("password"))
 			if err != nil {

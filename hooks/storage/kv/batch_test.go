@@ -120,7 +120,7 @@ func TestSeal(t *testing.T) {
 	t.Parallel()
 	for _, record := range []string{"", "a", strings.Repeat("record", 1000)} {
 		sealed := Seal([]byte("before"), []byte(record))[len("before"):]
-		if len(sealed) != len(record)+SealSize || !bytes.Equal(sealed, SealFrom([]byte(record), 0)) {
+		if len(sealed) != len(record)+sealSize || !bytes.Equal(sealed, SealFrom([]byte(record), 0)) {
 			t.Errorf("%d bytes sealed to %d, SealFrom differs: %v", len(record), len(sealed), SealFrom([]byte(record), 0))
 		}
 		if got, err := Unseal(sealed); err != nil || string(got) != record {
@@ -129,14 +129,14 @@ func TestSeal(t *testing.T) {
 		for bit := range min(len(sealed), 12) * 8 {
 			bad := bytes.Clone(sealed)
 			bad[bit/8] ^= 1 << (bit % 8)
-			if _, err := Unseal(bad); !errors.Is(err, ErrChecksum) {
-				t.Errorf("bit %d flipped: %v, want ErrChecksum", bit, err)
+			if _, err := Unseal(bad); !errors.Is(err, errChecksum) {
+				t.Errorf("bit %d flipped: %v, want errChecksum", bit, err)
 			}
 		}
 	}
 	for _, short := range []string{"", "a", "abc"} {
-		if _, err := Unseal([]byte(short)); !errors.Is(err, ErrChecksum) {
-			t.Errorf("Unseal(%q) = %v, want ErrChecksum", short, err)
+		if _, err := Unseal([]byte(short)); !errors.Is(err, errChecksum) {
+			t.Errorf("Unseal(%q) = %v, want errChecksum", short, err)
 		}
 	}
 }

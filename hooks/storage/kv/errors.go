@@ -29,8 +29,8 @@ var (
 	ErrNoSpace = errors.New("free space is below the reserve")
 	// ErrKey refuses a batch with an empty key or one longer than MaxKey.
 	ErrKey = errors.New("key is empty or too long")
-	// ErrChecksum is returned by Unseal for a damaged record.
-	ErrChecksum = errors.New("record checksum does not match")
+	// errChecksum is returned by Unseal for a damaged record.
+	errChecksum = errors.New("record checksum does not match")
 )
 
 // Refused reports whether err means that a batch was rejected before anything was written, so that the store

@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// SealSize is how many bytes Seal adds to a record.
-const SealSize = 4
+// sealSize is how many bytes Seal adds to a record.
+const sealSize = 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -25,15 +25,15 @@ func SealFrom(b []byte, start int) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
-// Unseal returns the record inside sealed, a view into it, or ErrChecksum.
+// Unseal returns the record inside sealed, a view into it, or errChecksum.
 func Unseal(sealed []byte) ([]byte, error) {
-	n := len(sealed) - SealSize
+	n := len(sealed) - sealSize
 	if n < 0 {
-		return nil, ErrChecksum
+		return nil, errChecksum
 	}
 	record := sealed[:n:n]
 	if binary.LittleEndian.Uint32(sealed[n:]) != crc32.Checksum(record, castagnoli) {
-		return nil, ErrChecksum
+		return nil, errChecksum
 	}
 	return record, nil
 }

@@ -201,7 +201,7 @@ func (it *mergeIterator) scan(ctx context.Context, s *span, page *pageBuilder) e
 	if it.mode == keysBackward {
 		after = it.after
 	}
-	s.next = MaxTime
+	s.next = maxTime
 	err := r.scan(ctx, s.history, s.segment, after, func(record *storedMessage) {
 		switch step := it.step(r.positionOf(record)); {
 		case step <= it.reached:

@@ -290,7 +290,7 @@ func (hs *Set) loadHistory(name string) error {
 // loadSegments reads the totals of sealed segments, and scans the segments after them to compute theirs.
 func (h *History) loadSegments() (segments []*segment, err error) {
 	var next Time
-	err = h.owner.opts.Bucket.Range(h.totalsKey(0), h.totalsKey(MaxTime), func(key string, value []byte) bool {
+	err = h.owner.opts.Bucket.Range(h.totalsKey(0), h.totalsKey(maxTime), func(key string, value []byte) bool {
 		fields := bucket.Reader{Rest: value}
 		seg := &segment{last: Time(fields.Number()), earliest: Time(fields.Number()), messages: fields.Number(), bytes: fields.Number(), sealed: true}
 		if len(key) == len(h.prefix)+1+bucket.OrderedSize && !fields.Short {
@@ -302,7 +302,7 @@ func (h *History) loadSegments() (segments []*segment, err error) {
 	})
 	for err == nil {
 		var key string
-		key, err = bucket.FirstKey(h.owner.opts.Bucket, h.segmentKey(next), h.segmentKey(MaxTime))
+		key, err = bucket.FirstKey(h.owner.opts.Bucket, h.segmentKey(next), h.segmentKey(maxTime))
 		first, _, _, ok := h.parseKey(key)
 		if !ok {
 			break

@@ -61,7 +61,7 @@ func (h *History) closedSegments(ctx context.Context, closeUntil Time) (segments
 	h.closeLocked(func(seg *segment) bool { return seg.latest <= closeUntil })
 	segments, open := slices.Clone(h.segments), h.open
 	hs.mu.Unlock()
-	firstOpen = MaxTime
+	firstOpen = maxTime
 	segments = slices.DeleteFunc(segments, func(seg *segment) bool {
 		isOpen := slices.Contains(open[:], seg)
 		if isOpen {
@@ -200,7 +200,7 @@ func (h *History) compactPart(ctx context.Context, until Time, part uint64, limi
 // remove deletes the messages that may match a filter and for which chosen returns true, and returns their
 // number.
 func (h *History) remove(ctx context.Context, filter string, chosen func(*storedMessage) bool) (removed int64, err error) {
-	segments, _, err := h.closedSegments(ctx, MaxTime)
+	segments, _, err := h.closedSegments(ctx, maxTime)
 	if err != nil {
 		return 0, err
 	}

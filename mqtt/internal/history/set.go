@@ -174,7 +174,7 @@ func (h *History) allocate(topic string, size int64, corrected Time) (seg, at, p
 	defer hs.mu.Unlock()
 	hs.last = max(hs.last+1, now)
 	hs.pending = append(hs.pending, pendingAppend{at: hs.last})
-	published = min(hs.last, cmp.Or(corrected, MaxTime))
+	published = min(hs.last, cmp.Or(corrected, maxTime))
 	open := h.segmentLocked(hs.last, published)
 	open.count(hs.last, published, size)
 	hs.usage.Add(topic, size)
@@ -275,7 +275,7 @@ func (hs *Set) Infos() (list []Info) {
 			info.Config = *h.config.Load()
 			info.Filters = slices.Clone(info.Filters)
 		}
-		oldest := MaxTime
+		oldest := maxTime
 		for _, seg := range h.segments {
 			info.Messages += seg.messages
 			info.Bytes += seg.bytes

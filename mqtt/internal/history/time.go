@@ -12,8 +12,8 @@ import (
 // time of its message, unless the record has an earlier one; see flagOwnTime.
 type Time int64
 
-// MaxTime is later than every real time.
-const MaxTime Time = math.MaxInt64 - 1
+// maxTime is later than every real time.
+const maxTime Time = math.MaxInt64 - 1
 
 // TimeOf converts a date to a Time. Dates before 1970 become 0.
 func TimeOf(t time.Time) Time { return Time(max(0, clock.Microseconds(t))) }

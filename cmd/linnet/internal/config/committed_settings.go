@@ -37,8 +37,8 @@ func (c *Config) WithoutPendingListeners() *Config {
 	return next
 }
 
-// HasAccessSettings reports whether a cluster commits any setting that a listener has.
-func (c *Config) HasAccessSettings(l *Listener) bool {
+// hasAccessSettings reports whether a cluster commits any setting that a listener has.
+func (c *Config) hasAccessSettings(l *Listener) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(c.accessAt(l).Settings)), isCommittedForListener)
 }
 
@@ -78,7 +78,7 @@ func (c *Config) ComparableSettings() string {
 			*path = names[key]
 		}
 	})
-	next.Listeners = slices.DeleteFunc(next.Listeners, func(l Listener) bool { return !c.HasAccessSettings(&l) })
+	next.Listeners = slices.DeleteFunc(next.Listeners, func(l Listener) bool { return !c.hasAccessSettings(&l) })
 	return next.CommittedSettings()
 }
 
@@ -100,7 +100,7 @@ func (c *Config) WithCommitted(text string) (*Config, error) {
 	}
 	next.pending = pendingListeners{}
 	for i := range next.Listeners {
-		if l := &next.Listeners[i]; from.Listener(l.ID) == nil && next.HasAccessSettings(l) {
+		if l := &next.Listeners[i]; from.Listener(l.ID) == nil && next.hasAccessSettings(l) {
 			next.pending.ids = append(next.pending.ids, l.ID)
 		}
 	}

@@ -47,12 +47,12 @@ func (v *validation) managedCertificates(path string, l *Listener) {
 	case c.TrustsInternalCA() && !slices.Contains([]string{"", CommonName}, c.Identity):
 		v.add(path+".identity", "certificates from the broker's CA have the username in their common name; use %s", CommonName)
 	case cfg.Cluster.IsEdge(): // it gets the certificates from the leader
-	case !cfg.CanHaveCA():
+	case !cfg.canHaveCA():
 		v.add(path+".internal_ca", "the broker's CA requires a store; use acme, cert_pem or cert_file")
 	case c.IsInternal() && cfg.Cluster.Address != "" && len(c.Hosts) == 0:
 		v.add(path+".hosts", "all nodes of a cluster serve the same certificate; list the names by which clients reach any of them")
 	}
 }
 
-// CanHaveCA reports whether the broker could keep a CA: it needs a store.
-func (c *Config) CanHaveCA() bool { return c.Store.Engine != None }
+// canHaveCA reports whether the broker could keep a CA: it needs a store.
+func (c *Config) canHaveCA() bool { return c.Store.Engine != None }

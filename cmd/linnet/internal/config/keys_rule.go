@@ -54,8 +54,8 @@ func validObserver(clientID string) error {
 	return nil
 }
 
-// IsOnOutcomes reports whether the rule runs when a message is acknowledged or dropped.
-func (r *Rule) IsOnOutcomes() bool {
+// isOnOutcomes reports whether the rule runs when a message is acknowledged or dropped.
+func (r *Rule) isOnOutcomes() bool {
 	return slices.ContainsFunc(r.Events, func(event string) bool { return event != "published" })
 }
 

@@ -31,7 +31,7 @@ func (v *validation) conditionAlarm(path string, r *Rule) {
 	switch {
 	case r.Window > 0, r.Per != "", r.Envelope:
 		v.add(path, "condition follows the messages of one topic, so it cannot be combined with window, per or envelope; publish the result, and raise the alarm in a second rule")
-	case r.IsOnOutcomes():
+	case r.isOnOutcomes():
 		v.add(path, "condition follows the messages of one topic, so it cannot be combined with outcomes; set a duration")
 	case r.Silence > 0:
 	case r.When == "" && r.Split == "":
@@ -63,7 +63,7 @@ func detectsCrossing(when string) bool {
 func (r *Rule) AlarmAdvice() (advice string, serious bool) {
 	const firesOnce = "the rule fires only once, so its alarm expires even if the problem continues; "
 	switch t := r.AlarmTarget(); {
-	case t == nil, t.FollowsCondition(), r.When == "", r.IsOnOutcomes(), r.Silence > 0, r.Window > 0, r.Per != "", r.Envelope:
+	case t == nil, t.FollowsCondition(), r.When == "", r.isOnOutcomes(), r.Silence > 0, r.Window > 0, r.Per != "", r.Envelope:
 		return "", false
 	case detectsCrossing(r.When):
 		return firesOnce + "remove the comparison with previous() from when, and set alarm_duration: condition", true

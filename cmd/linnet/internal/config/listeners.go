@@ -55,7 +55,7 @@ func (c *Config) RequestListener(id string) { c.positions["listener "+id] = Plac
 // default.
 func (c *Config) ListenerRequested(id string) bool {
 	for path, place := range c.positions {
-		ofAnother := strings.HasPrefix(place.File, StoredPlace) && place.File != StoredPlace+string(ListenerList)+"/"+id
+		ofAnother := strings.HasPrefix(place.File, storedPlace) && place.File != storedPlace+string(ListenerList)+"/"+id
 		if strings.HasPrefix(path, "listeners") && !ofAnother || path == "listener "+id {
 			return true
 		}

@@ -97,7 +97,7 @@ func (e rewordedError) Unwrap() error { return e.err }
 // StoredCauses returns the IDs of the stored changes that an error is about.
 func StoredCauses(err error) (ids []string) {
 	for _, p := range errinfo.All[Problem](err) {
-		if id, ok := strings.CutPrefix(p.place.File, StoredPlace); ok {
+		if id, ok := strings.CutPrefix(p.place.File, storedPlace); ok {
 			ids = append(ids, id)
 		}
 	}

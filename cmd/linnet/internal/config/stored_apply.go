@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// StoredPlace begins the position of an error in a stored change.
-const StoredPlace = "stored change "
+// storedPlace begins the position of an error in a stored change.
+const storedPlace = "stored change "
 
 // find returns the key at a path that leads through no list, or nil.
 func (ks Keys) find(path string) *Key {
@@ -45,7 +45,7 @@ func (c *Config) merge(changes StoredChanges, rejected map[string]error) (*Confi
 	next.stored = storedState{c, changes, rejected}
 	d, keys, entries := &decoder{positions: next.positions}, next.keys(), map[List][]*StoredChange{}
 	for _, s := range changes {
-		d.file = StoredPlace + s.ID()
+		d.file = storedPlace + s.ID()
 		switch k := keys.find(s.Key); {
 		case s.Superseded, rejected[s.unit()] != nil:
 		case List(s.Key) == ListenerList && c.Cluster.Address != "":
@@ -130,7 +130,7 @@ func (l List) merge(c *Config, changes []*StoredChange, d *decoder) {
 		if e.change == nil {
 			slice.Index(i).Set(old.Index(e.index))
 		} else {
-			d.file = StoredPlace + e.change.ID()
+			d.file = storedPlace + e.change.ID()
 			if d.document([]byte(e.change.Text), path, Group(list.at(i))); e.index >= 0 {
 				list.at(i).copySelected(file.at(e.index), e.change.followsFile)
 			}

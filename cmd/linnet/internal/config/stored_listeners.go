@@ -32,7 +32,7 @@ func (c *Config) NewListenerChange(id string, settings map[string]string) (Store
 		}
 	}
 	l := Listener{Protocol: strings.ToLower(settings["protocol"])}
-	if l.Secure() && c.CanHaveCA() {
+	if l.Secure() && c.canHaveCA() {
 		byDefault("tls.internal_ca", "true")
 	}
 	// Browsers cancel a WebSocket connection whose server asks for a certificate.

@@ -197,7 +197,7 @@ func AsInputError(err error, edits []StoredChange) error {
 	}
 	var positions []string
 	for _, p := range errinfo.All[Problem](err) {
-		switch i := slices.IndexFunc(edits, func(s StoredChange) bool { return p.place.File == StoredPlace+s.ID() }); {
+		switch i := slices.IndexFunc(edits, func(s StoredChange) bool { return p.place.File == storedPlace+s.ID() }); {
 		case i < 0, p.place.Line == 0:
 		case slices.Contains(Lists, List(edits[i].Key)):
 			p.place.File = "the " + List(edits[i].Key).Noun()

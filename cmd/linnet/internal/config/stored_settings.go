@@ -71,7 +71,7 @@ func (c *Config) sourceAt(place Place) string {
 		return sourceTemporary
 	case place.variable != "":
 		return SourceEnvironment
-	case strings.HasPrefix(place.File, StoredPlace):
+	case strings.HasPrefix(place.File, storedPlace):
 		return SourceStored
 	case place.File != "", c.Imported != nil && !place.flag:
 		return SourceFile

@@ -70,9 +70,9 @@ func (f Format) Read(b []byte, offset int) (any, error) {
 	case f.float:
 		return math.Float64frombits(bits), nil
 	case f.signed:
-		return FromInt64(int64(bits<<unused) >> unused), nil
+		return fromInt64(int64(bits<<unused) >> unused), nil
 	}
-	return FromUint64(bits), nil
+	return fromUint64(bits), nil
 }
 
 // Write returns the bytes of a number, or of a list of them.
@@ -136,5 +136,5 @@ func Bits(v any, from, count int) (any, error) {
 		return nil, errNotBits
 	}
 	mask := new(big.Int).SetUint64(math.MaxUint64 >> (64 - count))
-	return FromBig(n.And(n.Rsh(n, uint(from)), mask))
+	return fromBig(n.And(n.Rsh(n, uint(from)), mask))
 }

@@ -397,7 +397,7 @@ func shortNumber(text []byte) (v any, ok bool) {
 		digits = -digits
 	}
 	if scale == 0 {
-		return FromInt64(digits), true
+		return fromInt64(digits), true
 	}
 	return float64(digits) / scale, true
 }

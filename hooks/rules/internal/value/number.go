@@ -26,26 +26,26 @@ var (
 	errRemainder = errors.New("modulo by zero")
 )
 
-// FromInt64 converts an integer to a value.
-func FromInt64(n int64) any {
+// fromInt64 converts an integer to a value.
+func fromInt64(n int64) any {
 	if int64(int(n)) == n {
 		return int(n)
 	}
 	return Huge{strconv.FormatInt(n, 10)}
 }
 
-// FromUint64 converts an unsigned integer to a value.
-func FromUint64(n uint64) any {
+// fromUint64 converts an unsigned integer to a value.
+func fromUint64(n uint64) any {
 	if n <= math.MaxInt {
 		return int(n)
 	}
 	return Huge{strconv.FormatUint(n, 10)}
 }
 
-// FromBig converts a big integer to a value, or returns an error if it is too large.
-func FromBig(n *big.Int) (any, error) {
+// fromBig converts a big integer to a value, or returns an error if it is too large.
+func fromBig(n *big.Int) (any, error) {
 	if n.IsInt64() {
-		return FromInt64(n.Int64()), nil
+		return fromInt64(n.Int64()), nil
 	}
 	digits := n.String()
 	if len(strings.TrimPrefix(digits, "-")) > maxDigits {
@@ -214,7 +214,7 @@ func Power(a, b any) (any, error) {
 	case math.IsInf(f, 0):
 		return nil, errTooLarge
 	}
-	return FromBig(new(big.Int).Exp(Big(a), Big(b), nil))
+	return fromBig(new(big.Int).Exp(Big(a), Big(b), nil))
 }
 
 func ints(a, b any) (x, y int, ok bool) {
@@ -226,7 +226,7 @@ func ints(a, b any) (x, y int, ok bool) {
 // calculate applies whole, if it is not nil, to two integers, and fraction to all other numbers.
 func calculate(a, b any, whole func(z, x, y *big.Int) *big.Int, fraction func(x, y float64) float64) (any, error) {
 	if whole != nil && KindOf(a) == Whole && KindOf(b) == Whole {
-		return FromBig(whole(new(big.Int), Big(a), Big(b)))
+		return fromBig(whole(new(big.Int), Big(a), Big(b)))
 	}
 	x, isNumber := Float(a)
 	y, ok := Float(b)
@@ -249,13 +249,13 @@ func Truncate(v any) (any, error) {
 			return nil, errNoNumber
 		}
 		n, _ := big.NewFloat(x).Int(nil)
-		return FromBig(n)
+		return fromBig(n)
 	case string:
 		if len(x) > maxDigits+1 {
 			return nil, ErrKinds
 		}
 		if n, ok := new(big.Int).SetString(x, 10); ok {
-			return FromBig(n)
+			return fromBig(n)
 		}
 	}
 	return nil, ErrKinds

@@ -76,9 +76,9 @@ func KindOf(v any) Kind {
 func Plain(v any) any {
 	switch v := v.(type) {
 	case int64:
-		return FromInt64(v)
+		return fromInt64(v)
 	case uint64:
-		return FromUint64(v)
+		return fromUint64(v)
 	case uint8:
 		return int(v)
 	case []string:

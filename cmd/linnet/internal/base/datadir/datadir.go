@@ -16,8 +16,8 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// ErrLocked is the system's answer when another process holds the lock.
-var ErrLocked = errors.New("locked by another process")
+// errLocked is the system's answer when another process holds the lock.
+var errLocked = errors.New("locked by another process")
 
 // Dir is a data directory that belongs to this process until Close.
 type Dir struct {
@@ -34,11 +34,11 @@ func Open(path string) (*Dir, error) {
 	makeVolumePrivate(path)
 	name := filepath.Join(path, LockFile)
 	lock, err := lockFile(name)
-	for i := 0; i < lockRetries && errors.Is(err, ErrLocked); i++ {
+	for i := 0; i < lockRetries && errors.Is(err, errLocked); i++ {
 		time.Sleep(lockRetryInterval) //nolint:forbidigo // a file lock cannot be awaited with a timeout
 		lock, err = lockFile(name)
 	}
-	if errors.Is(err, ErrLocked) {
+	if errors.Is(err, errLocked) {
 		return nil, &inUseError{path, Holder(name)}
 	}
 	if err != nil {
@@ -85,8 +85,8 @@ func (e *inUseError) Error() string {
 	return fmt.Sprintf("data directory %s is in use by %s; stop that process, or choose another directory with --data", e.path, e.holder)
 }
 
-// Unwrap returns ErrLocked.
-func (*inUseError) Unwrap() error { return ErrLocked }
+// Unwrap returns errLocked.
+func (*inUseError) Unwrap() error { return errLocked }
 
 // writePID records which process holds the lock.
 func writePID(lock *os.File) error {

@@ -23,7 +23,7 @@ func lockFile(name string) (*os.File, error) {
 	}
 	_ = file.Close() // the earlier error is the one to report
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return nil, ErrLocked
+		return nil, errLocked
 	}
 	return nil, err
 }

@@ -45,8 +45,8 @@ const (
 	behindTime    = 10 * time.Second
 )
 
-// ErrBlocked is returned by Flush if lines remain queued.
-var ErrBlocked = errors.New("the log's output is blocked or too slow")
+// errBlocked is returned by Flush if lines remain queued.
+var errBlocked = errors.New("the log's output is blocked or too slow")
 
 // Write queues a line. It never fails.
 func (q *Queue) Write(line []byte) (int, error) {
@@ -139,7 +139,7 @@ func (q *Queue) Idle() <-chan struct{} {
 	return q.idle
 }
 
-// Flush waits until the queue is empty, or returns ErrBlocked.
+// Flush waits until the queue is empty, or returns errBlocked.
 func (q *Queue) Flush(timeout time.Duration) error {
 	idle := q.Idle()
 	if idle == nil {
@@ -149,11 +149,11 @@ func (q *Queue) Flush(timeout time.Duration) error {
 	case <-idle:
 		return nil
 	case <-time.After(timeout):
-		return ErrBlocked
+		return errBlocked
 	}
 }
 
-// FlushUnlessStalled waits until the queue is empty, however slow the output is. It returns ErrBlocked after an interval
+// FlushUnlessStalled waits until the queue is empty, however slow the output is. It returns errBlocked after an interval
 // in which the output has accepted nothing.
 func (q *Queue) FlushUnlessStalled(interval time.Duration) error {
 	for {

@@ -11,7 +11,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
@@ -54,14 +53,6 @@ func OpenAccessFiles(dataDir string, log *slog.Logger) (*AccessFiles, error) {
 		a.histories[path] = h
 	}
 	return a, nil
-}
-
-// AddedUsers returns the users of a password file that are recorded as added at run time.
-func (a *AccessFiles) AddedUsers(path string) []string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	shadowed := a.histories[absolute(path)].Part.Shadowed
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(shadowed)), func(name string) bool { return shadowed[name] != lineSum("") })
 }
 
 // load ignores a file that is missing. It ignores one that this user may not read, who can still check a configuration.

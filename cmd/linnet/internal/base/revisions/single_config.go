@@ -118,7 +118,7 @@ func (h ConfigHistory) Changes(cfg *config.Config, stored config.StoredChanges) 
 		return stored, nil
 	}
 	merged, err := h.merge(cfg, stored)
-	if err != nil || !h.HasSavedChanges() || bytes.Equal(cfg.Text(), h.Written) {
+	if err != nil || !h.hasSavedChanges() || bytes.Equal(cfg.Text(), h.Written) {
 		return merged, err
 	}
 	saved := config.StoredChanges{}.Replayed(h.Saved, configFile, h.Earlier[0], h.Written)
@@ -146,14 +146,14 @@ func (h ConfigHistory) merge(cfg *config.Config, stored config.StoredChanges) (c
 	return p.stored, nil
 }
 
-// HasSavedChanges reports whether the broker has written to the file since the operator last supplied it.
-func (h ConfigHistory) HasSavedChanges() bool {
+// hasSavedChanges reports whether the broker has written to the file since the operator last supplied it.
+func (h ConfigHistory) hasSavedChanges() bool {
 	return len(h.Earlier) > 0 && !bytes.Equal(h.Earlier[0], h.Written)
 }
 
 // Deployed returns a loaded configuration without any run-time changes, whether they are stored or were saved in its file.
 func (h ConfigHistory) Deployed(cfg *config.Config) (*config.Config, error) {
-	if h.HasSavedChanges() && bytes.Equal(cfg.Text(), h.Written) {
+	if h.hasSavedChanges() && bytes.Equal(cfg.Text(), h.Written) {
 		return cfg.WithVersion(h.Earlier[0])
 	}
 	return cfg.WithoutStored(), nil

@@ -10,8 +10,8 @@ const (
 	MaximumName    = 1024   // bytes in a name or a client ID
 	MaximumText    = 4096   // bytes in a display name, a description or a rule's topic
 	MaximumRules   = 25_000 // rules of one user or role; the management API accepts that many in a request
-	MaximumLinks   = 10_000 // roles of one user or group, and groups of one user
-	MaximumChanges = 10_000 // objects that one Update changes; Import has no limit
+	maximumLinks   = 10_000 // roles of one user or group, and groups of one user
+	maximumChanges = 10_000 // objects that one Update changes; Import has no limit
 )
 
 // Errors that callers can match with errors.Is. Invalid input is an *InvalidError. Other errors come from the

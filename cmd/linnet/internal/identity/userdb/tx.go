@@ -249,8 +249,8 @@ func (tx *Tx) resolveLinks(key string, r *record) error {
 func (tx *Tx) set(key string, current, raw []byte, linked []uint64) error {
 	c := tx.changes[key]
 	if c == nil {
-		if len(tx.changes) >= MaximumChanges {
-			return invalid("changes", "more than %d objects would change at once; split the change, or use an import", MaximumChanges)
+		if len(tx.changes) >= maximumChanges {
+			return invalid("changes", "more than %d objects would change at once; split the change, or use an import", maximumChanges)
 		}
 		c = &change{previous: current}
 		tx.changes[key] = c

@@ -78,8 +78,8 @@ func validHash(hash string) *InvalidError {
 }
 
 func validLinks(field string, links []link) *InvalidError {
-	if len(links) > MaximumLinks {
-		return invalid(field, "has %d entries; the limit is %d", len(links), MaximumLinks)
+	if len(links) > maximumLinks {
+		return invalid(field, "has %d entries; the limit is %d", len(links), maximumLinks)
 	}
 	seen := map[string]bool{}
 	for i, l := range links {

@@ -29,8 +29,8 @@ type previewPlaceholder struct {
 	value bridge.Value
 }
 
-// NewPreviewer returns a Previewer for a bridge that need not be running.
-func (set *Set) NewPreviewer(b *config.Bridge) (*Previewer, error) {
+// newPreviewer returns a Previewer for a bridge that need not be running.
+func (set *Set) newPreviewer(b *config.Bridge) (*Previewer, error) {
 	target, err := newTarget(b, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func TestPreviewOfEachTarget(t *testing.T) {
 		`mqtt: {addresses: ['mqtt://m'], topics: [{filter: s/#}]}`:     "{Topic s/a false}",
 		`mqtt: {addresses: ['mqtt://m'], topics: [{filter: other/#}]}`: "does not match",
 	} {
-		p, err := set.NewPreviewer(&configOf(t, "bridges: [{name: b, "+settings+"}]").Bridges[0])
+		p, err := set.newPreviewer(&configOf(t, "bridges: [{name: b, "+settings+"}]").Bridges[0])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,7 +74,7 @@ func TestSendTest(t *testing.T) {
 		`mqtt: {addresses: ['mqtt://CLOSED'], topics: [{filter: a, direction: in}]}`: "only receives",
 	} {
 		b := configOf(t, "bridges: [{name: b, "+addresses.Replace(settings)+"}]").Bridges[0]
-		if _, err := set.SendTest(ctx, b, &apitypes.RuleMessage{Topic: "a"}); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := set.sendTest(ctx, b, &apitypes.RuleMessage{Topic: "a"}); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", settings, err, want)
 		}
 	}
@@ -100,7 +100,7 @@ func TestSendTestWithSavedSettings(t *testing.T) {
 	}
 	b, _, err := tester.bridgeFor(&testMessageRequest{Replaces: "b"})
 	if err == nil {
-		_, err = tester.Bridges.SendTest(t.Context(), b, &apitypes.RuleMessage{Topic: "a"})
+		_, err = tester.Bridges.sendTest(t.Context(), b, &apitypes.RuleMessage{Topic: "a"})
 	}
 	if err != nil {
 		t.Error(err)

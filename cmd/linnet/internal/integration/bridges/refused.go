@@ -109,7 +109,7 @@ func (dlq Refused) Delete(ctx context.Context, name string, ids []uint64) (int, 
 // Manage adds the dead-letter queues to the management API's options.
 func (dlq Refused) Manage(o *rest.Options) {
 	o.Refused = dlq
-	o.Webhooks = dlq.ListWebhooks
+	o.Webhooks = dlq.listWebhooks
 }
 
 var (

@@ -179,7 +179,7 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 		Queue:   queueOf(&r.Queue), Refused: refusedOf(&r.Refused), Observers: r.Observers,
 	}
 	o.State = rules.StateOptions{MaximumKeys: r.State.MaximumKeys, IdleTimeout: r.State.IdleTimeout}
-	o.PerTenant = sources.Tenants != nil && (r.Per != "" || len(r.Events) > 0) && slices.ContainsFunc(r.To, StaysInTenant)
+	o.PerTenant = sources.Tenants != nil && (r.Per != "" || len(r.Events) > 0) && slices.ContainsFunc(r.To, staysInTenant)
 	rule, err := o.Rule()
 	if err != nil {
 		return o, err

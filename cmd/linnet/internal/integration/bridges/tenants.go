@@ -58,15 +58,15 @@ func (l firstLevel) isCrossedBy(r *config.Rule) bool {
 	inputs := slices.Concat(r.Filters, r.Watch)
 	readsInside, readsOutside := slices.ContainsFunc(inputs, l.has), slices.ContainsFunc(inputs, func(filter string) bool { return !l.has(filter) })
 	return readsOutside && (l.has(r.Refused.Topic) || slices.ContainsFunc(r.Watch, l.has)) || slices.ContainsFunc(r.To, func(t config.RuleTarget) bool {
-		if t.Publish == "" || StaysInTenant(t) {
+		if t.Publish == "" || staysInTenant(t) {
 			return false
 		}
 		return readsOutside && l.isTargetOf(t.Publish, t.Within) || readsInside && !l.has(t.Publish)
 	})
 }
 
-// StaysInTenant reports whether a target publishes under the first level of the message's own topic.
-func StaysInTenant(t config.RuleTarget) bool {
+// staysInTenant reports whether a target publishes under the first level of the message's own topic.
+func staysInTenant(t config.RuleTarget) bool {
 	template := topics.DelayedPrefix.ParseName(t.Publish).Topic
 	return strings.HasPrefix(template, "${topic[0]}/") || strings.HasPrefix(template, "${topic}")
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// SendTest sends one message to the target of a bridge that need not be running, and describes what it has verified. It
+// sendTest sends one message to the target of a bridge that need not be running, and describes what it has verified. It
 // uses its own connection and stops at the first reported failure. The message is neither retained nor published locally.
-func (set *Set) SendTest(ctx context.Context, b config.Bridge, written *apitypes.RuleMessage) (verified string, err error) {
+func (set *Set) sendTest(ctx context.Context, b config.Bridge, written *apitypes.RuleMessage) (verified string, err error) {
 	m, err := ruleview.Message(written, time.Now())
 	if err != nil {
 		return "", err

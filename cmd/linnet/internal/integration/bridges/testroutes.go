@@ -83,7 +83,7 @@ func (a *testAPI) preview(ctx context.Context, in *body[bridgePreviewRequest]) (
 	if b, err = b.WithoutSavedSecrets(in.Body.Text); err != nil {
 		return nil, rest.Invalid(err)
 	}
-	p, err := a.Bridges.NewPreviewer(&b)
+	p, err := a.Bridges.newPreviewer(&b)
 	if err != nil {
 		return nil, rest.Invalid(err)
 	}
@@ -117,7 +117,7 @@ func (a *testAPI) send(ctx context.Context, in *body[testMessageRequest]) (*body
 	}
 	limited, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	detail, err := a.Bridges.SendTest(limited, b, &in.Body.Message)
+	detail, err := a.Bridges.sendTest(limited, b, &in.Body.Message)
 	if err != nil {
 		detail = err.Error()
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// ListWebhooks returns the status of the webhooks, which the management API lists along with the bridges.
-func (dlq Refused) ListWebhooks() (all []apitypes.Bridge) {
+// listWebhooks returns the status of the webhooks, which the management API lists along with the bridges.
+func (dlq Refused) listWebhooks() (all []apitypes.Bridge) {
 	for _, w := range dlq.Webhooks.running() {
 		status := adapt.Bridges(w.hook).List()[0]
 		status.Target = "http"

@@ -10,16 +10,16 @@ import (
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// DirectoryWatch keeps the alarm of WatchDirectory for the life of the process. A broker that has lost its store restarts in
+// DirectoryWatch keeps the alarm of watchDirectory for the life of the process. A broker that has lost its store restarts in
 // place with an empty one, which looks intact. The zero value is ready to use.
 type DirectoryWatch struct{ raised []apitypes.Alarm }
 
-// Start is like WatchDirectory. The previous watch must have been stopped.
+// Start is like watchDirectory. The previous watch must have been stopped.
 func (w *DirectoryWatch) Start(cfg *config.Config) (alarms func() []apitypes.Alarm, stop func() error) {
 	if w.raised != nil {
 		return func() []apitypes.Alarm { return slices.Clone(w.raised) }, nil
 	}
-	alarms, release := WatchDirectory(cfg)
+	alarms, release := watchDirectory(cfg)
 	if release == nil {
 		return alarms, nil
 	}
@@ -29,9 +29,9 @@ func (w *DirectoryWatch) Start(cfg *config.Config) (alarms func() []apitypes.Ala
 	}
 }
 
-// WatchDirectory returns the alarm that a single broker's open store has been deleted or replaced, and the function that ends the watch.
+// watchDirectory returns the alarm that a single broker's open store has been deleted or replaced, and the function that ends the watch.
 // It holds the directory open, so that a new one cannot get the same identity.
-func WatchDirectory(cfg *config.Config) (alarms func() []apitypes.Alarm, stop func() error) {
+func watchDirectory(cfg *config.Config) (alarms func() []apitypes.Alarm, stop func() error) {
 	path := filepath.Join(cfg.DataDir, datadir.StoreDir)
 	none := func() []apitypes.Alarm { return nil }
 	if cfg.Cluster.Address != "" || cfg.Store.Engine == config.None || cfg.Store.Engine == config.Redis {

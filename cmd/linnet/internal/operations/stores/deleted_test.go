@@ -18,7 +18,7 @@ func TestDeletedStoreRaisesAlarm(t *testing.T) {
 	cfg.DataDir = t.TempDir()
 	dir := filepath.Join(cfg.DataDir, datadir.StoreDir)
 	err := os.Mkdir(dir, 0o700)
-	alarms, stop := WatchDirectory(cfg)
+	alarms, stop := watchDirectory(cfg)
 	before := len(alarms())
 	err = errors.Join(err, os.Remove(dir))
 	missing := len(alarms())

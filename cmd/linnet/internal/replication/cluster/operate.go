@@ -186,11 +186,11 @@ func (m *Machine) canVote() error {
 // ErrNoMachine is returned for the address of a node that is not in the cluster.
 var ErrNoMachine = errors.New("no such node")
 
-// NotLeaderError is returned for operations that only the leader can perform.
-type NotLeaderError struct{ Leader string } // its address; empty if none is known
+// notLeaderError is returned for operations that only the leader can perform.
+type notLeaderError struct{ Leader string } // its address; empty if none is known
 
 // Error names the node to ask.
-func (e *NotLeaderError) Error() string {
+func (e *notLeaderError) Error() string {
 	if e.Leader == "" {
 		return errNoLeader.Error()
 	}
@@ -205,7 +205,7 @@ func (n *Node) mustLead() error {
 		return nil
 	}
 	leader, _ := n.Leader()
-	return &NotLeaderError{Leader: leader}
+	return &notLeaderError{Leader: leader}
 }
 
 // Add adds a node, which must be running with an empty directory, to the cluster. It

@@ -96,8 +96,8 @@ func (g *gateway) serveCallbacks(from net.Listener, metrics http.Handler) {
 	})
 }
 
-// IsRelayed reports whether another node has relayed the request that has this context.
-func IsRelayed(ctx context.Context) bool {
+// isRelayed reports whether another node has relayed the request that has this context.
+func isRelayed(ctx context.Context) bool {
 	_, relayed := ctx.Value(http.LocalAddrContextKey).(relayedAddr)
 	return relayed
 }

@@ -77,7 +77,7 @@ func (m *Replica) WithNodeMetrics(broker http.Handler) http.Handler {
 		switch {
 		case r.URL.Query().Get("scope") != "node":
 			broker.ServeHTTP(w, r)
-		case !IsRelayed(r.Context()):
+		case !isRelayed(r.Context()):
 			m.metrics.ServeHTTP(w, r)
 		default:
 			text, err := callBack(r.Context(), http.MethodGet, "/metrics")

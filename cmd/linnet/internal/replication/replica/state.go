@@ -47,7 +47,7 @@ func (c *clusterAPI) SetRevoked(_ context.Context, name string, revoked bool) er
 
 // Sheds implements rest.ClusterShedder. A relayed request asks about the node that has relayed it.
 func (c *clusterAPI) Sheds(ctx context.Context) bool {
-	if IsRelayed(ctx) {
+	if isRelayed(ctx) {
 		return relayRefusesClients(ctx)
 	}
 	return c.member.shedding.Load()
