@@ -99,7 +99,7 @@ func TestItems(t *testing.T) {
 	for _, tt := range []struct{ settings, node, change, uninspected string }{
 		{settings: tenants, uninspected: limits},
 		{settings: tenants, node: "{}", uninspected: limits},
-		{settings: tenants, node: `{"created_at": "2026-12-01T00:00:00Z"}`},
+		{settings: tenants, node: `{"store": {"created_at": "2026-12-01T00:00:00Z"}}`},
 		{settings: webhook},
 		{settings: webhook + "store: {engine: none}", change: memory},
 		{settings: "store: {engine: none}"},

@@ -3,9 +3,9 @@ package upgradecheck
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/apitypes"
 )
 
 // items has a row for each entry under "Action required" in the changelog, unless "config check" always warns about it,
@@ -27,13 +27,11 @@ func tenantsFromOldStore(ctx context.Context, in *Installation) ([]string, error
 	if !in.Config.Tenants.Enabled {
 		return nil, nil
 	}
-	var node struct {
-		CreatedAt time.Time `json:"created_at"` // recorded since release 0.7
-	}
+	var node apitypes.Node
 	if err := in.Get(ctx, "/node", nil, &node); err != nil {
 		return nil, err
 	}
-	if node.CreatedAt.IsZero() {
+	if node.Store.CreatedAt.IsZero() { // recorded since release 0.7
 		return nil, errors.New("the age of the store is unknown")
 	}
 	return nil, nil
