@@ -3,6 +3,7 @@ package library
 import (
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -85,8 +86,9 @@ func TestConstructors(t *testing.T) {
 		made(notices.New(notices.Options{Retain: true})),
 		made(auth.New(auth.Options{Data: []byte(`users: {ann: {password: secret}}`)})),
 	}
+	refusal := regexp.MustCompile(`configured by New|New and pass the options there`)
 	for _, hook := range hooks {
-		if err := mqtt.New(nil).AddHook(hook, &struct{}{}); err == nil || !strings.Contains(err.Error(), "configured by New") {
+		if err := mqtt.New(nil).AddHook(hook, &struct{}{}); err == nil || !refusal.MatchString(err.Error()) {
 			t.Errorf("%T with a configuration: %v", hook, err)
 		}
 	}
