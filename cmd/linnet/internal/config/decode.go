@@ -258,7 +258,7 @@ func (d *decoder) group(n *yaml.Node, path string, ks Keys) {
 		case name.Kind != yaml.ScalarNode:
 			d.fail(name, path, "found a %s instead of a setting name; use %s", kindOf(name), Either(ks.Names()))
 		case path == "" && !d.lax && extensionKey.MatchString(name.Value):
-		case path == "" && name.Value == membersSection && d.source == recordedFile:
+		case path == "" && name.Value == membersSection && (d.source == recordedFile || configuresNoMember(n.Content[i+1])):
 		case path == "" && name.Value == membersSection && d.source == currentFile:
 			d.fail(name, membersSection, "%s", MembersRemoved)
 		case k == nil:
