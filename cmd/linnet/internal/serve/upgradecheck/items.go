@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // items has a row for each entry under "Action required" in the changelog, unless "config check" always warns about it,
