@@ -19,18 +19,16 @@ import (
 type Probe struct {
 	Payload string
 	Missing []string // the condition's fields that it lacks, as far as they can be listed
-	// Met and Unmet report which method of an Observer is called, if any.
+	// Met and Unmet report which method of an Observer is called, if any. If the condition reads something else than
+	// the payload, such as the topic or a table, they are set only if that does not matter.
 	Met, Unmet bool
-	// ReadsMore reports that the condition has read something else than the payload, such as the topic or a table. Met
-	// and Unmet are then set only if that does not matter.
-	ReadsMore bool
 }
 
 // Probes evaluates the condition of a rule, which is When or Split, for an empty object and for messages with only one
 // of its fields. The messages depend only on the condition. There are none if it takes the payload as plain text.
 func Probes(o Options) (all []Probe) {
 	p := prober{unknown: unknownError("when", "the probe has only a payload")}
-	sources := &Sources{Lookup: func(string, string) ([]byte, error) { return nil, p.readMore() }}
+	sources := &Sources{Lookup: func(string, string) ([]byte, error) { return nil, p.unknown }}
 	r, err := New(Options{When: o.When, Split: o.Split, SkipMissingFields: o.SkipMissingFields, Sources: sources})
 	if err != nil {
 		return nil
@@ -38,7 +36,7 @@ func Probes(o Options) (all []Probe) {
 	r.observer = new(atomic.Pointer[Observer])
 	r.observer.Store(new(Observer(&p)))
 	for _, other := range r.fields.others {
-		other.read = func(*evalContext) (any, error) { return nil, p.readMore() }
+		other.read = func(*evalContext) (any, error) { return nil, p.unknown }
 	}
 	if text := p.run(r, "text"); len(r.fields.all) == 0 && (text.Met || text.Unmet) {
 		return nil
@@ -70,15 +68,11 @@ func (p *prober) Met(*bridge.Message, []byte) { p.current.Met = true }
 // Unmet implements Observer.
 func (p *prober) Unmet(string) { p.current.Unmet = true }
 
-func (p *prober) readMore() error {
-	p.current.ReadsMore = true
-	return p.unknown
-}
-
 // run reports only a result that does not depend on earlier messages, since a call without a value keeps its state.
 func (p *prober) run(r *Rule, payload string) Probe {
 	off, on := p.runFrom(r, payload, false), p.runFrom(r, payload, true)
-	on.Met, on.Unmet, on.ReadsMore = on.Met && off.Met, on.Unmet && off.Unmet, on.ReadsMore || off.ReadsMore
+	on.Met = on.Met && off.Met
+	on.Unmet = on.Unmet && off.Unmet
 	return on
 }
 
