@@ -9,6 +9,7 @@ import (
 // column converts the cells of one column of a CSV file to JSON.
 type column struct {
 	isKey, isString bool
+	hasVersions     bool // according to its name
 
 	// Set by survey.
 	values, numbers int   // how many cells are not empty, and how many of them are numbers
@@ -57,7 +58,10 @@ var (
 	formatted = regexp.MustCompile(`^[-+−(\p{Sc}\p{Zs}]*[.,]?\d[\d.,'’\p{Zs}]*([eE][-+]\d+)?[-%)\p{Sc}\p{Zs}]*$`)
 	// scientific matches the scientific notation in which a spreadsheet rounds a long identifier.
 	scientific = regexp.MustCompile(`^-?\d([.,]\d+)?E[-+]\d+$`)
-	numberList = regexp.MustCompile(`^\d+(,\d+){2,}$`)
+	// versionColumn matches the name of a column in which 1.10 may differ from 1.1, and paddedFraction such a cell.
+	versionColumn  = regexp.MustCompile(`(?i)version|firmware|revision|(^|[^a-z])(fw|sw|hw|ver|rev)($|[^a-z])|^release$`)
+	paddedFraction = regexp.MustCompile(`^\d+\.\d+0$`)
+	numberList     = regexp.MustCompile(`^\d+(,\d+){2,}$`)
 )
 
 func parseNumeral(cell string) (n numeral, ok bool) {
@@ -165,6 +169,8 @@ func (c *column) convert(cell string) (value []byte, warning string, err error) 
 		return quoted(cell), c.warningAboutString(cell), nil
 	case n.mark == 0:
 		return []byte(cell), "", nil
+	case !c.declared && c.mayBeNoNumber(cell, mark):
+		return nil, "", errNumberOrString
 	case n.whole:
 		return c.convertWhole(cell, mark)
 	case n.ambiguous && mark == c.thousands:
@@ -179,6 +185,14 @@ func (c *column) convert(cell string) (value []byte, warning string, err error) 
 		return nil, "", errFractionOrThousands
 	}
 	return nil, "", errNumberOrString
+}
+
+// mayBeNoNumber reports whether a cell that its column would accept as a number could also be a version or a list.
+func (c *column) mayBeNoNumber(cell string, mark marks) bool {
+	if mark == point {
+		return c.hasVersions && paddedFraction.MatchString(cell)
+	}
+	return c.hasLists && c.accepted&comma != 0 && isPlainNumber(cell)
 }
 
 // convertWhole converts a cell like 1.234.567, which may also be an IP address or a list.

@@ -78,6 +78,7 @@ func (s *sheet) nameColumns(found *rows, columns []column, c *config.Table) erro
 	}
 	for i, name := range s.header {
 		columns[i].isKey = i == found.key
+		columns[i].hasVersions = versionColumn.MatchString(name)
 		columns[i].isString = slices.Contains(c.StringColumns, name)
 		if name == "" && columns[i].values > 0 {
 			found.warn("unnamed", "column %d has values but no name in line %d, so rules cannot read it; name the column, or set key to a column of the header row", i+1, s.line)
@@ -106,13 +107,26 @@ func openSheet(text []byte, key string) (*sheet, error) {
 	for _, separator := range separators {
 		s := &sheet{text: text, separator: separator}
 		err := s.findHeader(key)
-		// The best separator gives a header of several columns, rows that fit it, the shortest title, and the most columns.
-		rank := []int{min(countNonEmpty(s.header), 2), s.sampleFits(), -s.titleLine, len(s.header)}
-		if best == nil || slices.Compare(rank, bestRank) > 0 {
+		rank := s.rank(key)
+		switch order := slices.Compare(rank, bestRank); {
+		case order > 0:
 			best, bestErr, bestRank = s, err, rank
+		case order == 0 && countNonEmpty(s.header) > 1 && s.sampleFits() == 1:
+			bestErr = fmt.Errorf("line %d: the separator could be %q or %q; set key to the name of the key column, or begin the file with a line such as sep=%c",
+				s.line, best.separator, separator, separator)
 		}
 	}
 	return best, bestErr
+}
+
+// rank orders the separators. The best one gives the key column, a header of several columns, rows that fit it,
+// the shortest title, and the most columns.
+func (s *sheet) rank(key string) []int {
+	hasKey := 0
+	if key != "" && slices.Contains(s.header, key) {
+		hasKey = 1
+	}
+	return []int{hasKey, min(countNonEmpty(s.header), 2), s.sampleFits(), -s.titleLine, len(s.header)}
 }
 
 // The maximum number of non-empty title lines, and the number of rows examined to choose the separator.

@@ -56,9 +56,9 @@ func (s *sheet) findHeader(key string) error {
 	if at > 0 {
 		s.titleLine = top[at-1].line
 	}
-	if key == "" && isHeaderUncertain(top, at) {
+	if key == "" && isHeaderUncertain(top) {
 		return fmt.Errorf("the column names could be in %s or in %s; set key to the name of the key column, name every column, or delete the title",
-			top[0].describe(), top[max(at, 1)].describe())
+			top[0].describe(), top[1].describe())
 	}
 	return nil
 }
@@ -78,21 +78,17 @@ func headerWithKey(top []record, likely int, key string) int {
 		return likely
 	}
 	for i, r := range top {
-		if slices.Contains(r.cells, key) && (i == 0 || r.mayBeHeaderBelow(top[likely])) {
+		if slices.Contains(r.cells, key) && (i == 0 || r.width() > top[likely].width()) {
 			return i
 		}
 	}
 	return likely
 }
 
-// isHeaderUncertain reports whether the first line could be either a title, or a header with an unnamed column.
-func isHeaderUncertain(top []record, at int) bool {
+// isHeaderUncertain reports whether a first line with several values could be either a title, or a header with an
+// unnamed column.
+func isHeaderUncertain(top []record) bool {
 	first := top[0]
-	if at == 0 {
-		secondFitsRows := len(top) > 2 && len(top[1].cells) == len(top[2].cells)
-		return secondFitsRows && first.width() > 1 && top[1].mayBeHeaderBelow(first) && first.start() <= top[1].start()
-	}
-	header := top[at]
-	standsApart := header.line > top[at-1].line+1 || len(first.cells) < len(header.cells)
-	return !standsApart && header.width() == 2 && !slices.ContainsFunc(top[at+1:], record.hasNumber)
+	secondFitsRows := len(top) > 2 && len(top[1].cells) == len(top[2].cells)
+	return secondFitsRows && first.width() > 1 && top[1].mayBeHeaderBelow(first) && first.start() <= top[1].start()
 }

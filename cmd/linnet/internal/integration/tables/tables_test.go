@@ -136,7 +136,13 @@ func TestSpreadsheets(t *testing.T) {
 		{text: "id,limit\n7,#DIV/0!\n8,1\n9,2\n", want: limit(`"#DIV/0!"`), warning: "other cells are numbers"},
 		{text: "id,limit\n7,007\n8,100\n9,200\n", want: limit(`"007"`)},
 		{text: "id,limit\n7,1\n3.56938E+14,2\n", want: limit("1"), warning: "might have rounded it"},
-		{text: "id,firmware\n7,1.10\n", want: `{"id":7,"firmware":1.10}`},
+		{text: "id,firmware\n7,1.10\n", err: "line 2: column firmware: 1.10 could be a number or a string"},
+		{text: "id,firmware\n7,2.0\n8,1.12\n", want: `{"id":7,"firmware":2.0}`},
+		{text: "id,firmware\n7,1.10\n", table: config.Table{DecimalMark: "point"}, want: `{"id":7,"firmware":1.10}`},
+		{text: "id;limit\n7;1,2\n8;3,4,5\n", err: "1,2 could be a number or a string"},
+		{text: "id;Temp, max\n7;3,5\n", err: "the separator could be ',' or ';'; set key"},
+		{text: "id;Temp, max\n7;3,5\n", table: config.Table{Key: "id"}, want: `{"id":7,"Temp, max":3.5}`},
+		{text: "Usage,,\nid,2023,2024\n7,1,2\n", table: config.Table{Key: "id"}, want: `{"id":7,"2023":1,"2024":2}`},
 		{text: "id,limit\n7,1.10\n", table: config.Table{StringColumns: []string{"limit"}}, want: limit(`"1.10"`)},
 		{text: "id;limit\n7;1.800\n8;1.234.567\n", table: config.Table{DecimalMark: "comma"}, want: limit("1800")},
 		{text: "id;limit\n7;1.800\n", table: config.Table{DecimalMark: "point"}, want: limit("1.800")},
@@ -162,7 +168,7 @@ func TestSpreadsheets(t *testing.T) {
 	}
 }
 
-// Only the layout or the key can tell a title from a header in a table without numbers.
+// A single value above a line that names every column is a title, unless it is the key.
 func TestTitleAboveStrings(t *testing.T) {
 	t.Parallel()
 	const attic = `{"id":"pump","room":"attic"}`
@@ -171,7 +177,7 @@ func TestTitleAboveStrings(t *testing.T) {
 		{"Devices,\n,\nid,room\npump,attic\n", "", attic},
 		{"Devices,,\nid,room,floor\npump,attic,top\n", "", `{"id":"pump","room":"attic","floor":"top"}`},
 		{",room,floor\npump,attic,top\nfan,hall,top\n", "", `{"room":"attic","floor":"top"}`},
-		{"Devices,\nid,room\npump,attic\n", "", "could be in line 1 (Devices) or in line 2 (id, room); set key"},
+		{"Devices,\nid,room\npump,attic\n", "", attic},
 		{"Devices,\nid,room\npump,attic\n", "id", attic},
 		{"id,\npump,new\nfan,old\n", "id", `{"id":"pump"}`},
 	} {
