@@ -155,7 +155,7 @@ func TestLoginMethods(t *testing.T) {
 	if b.loginWithCertificate("old") == nil {
 		t.Error("an existing user has lost its certificate login")
 	}
-	b.expect("GET /user-database/export?format=csv", "", "a,false,any\nold,")
+	b.expect("GET /user-database/export?format=csv", "", "a,false,any,\nold,")
 }
 
 func TestRequireUser(t *testing.T) {
