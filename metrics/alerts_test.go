@@ -32,7 +32,7 @@ func documentedAlarms(t *testing.T) (names []string) {
 func TestManualListsEveryAlarm(t *testing.T) {
 	t.Parallel()
 	documented, found := documentedAlarms(t), 0
-	literal := regexp.MustCompile(`(?:rest\.Alarm\{+\s*Name|\balarm): +"([a-z_0-9]+)"`)
+	literal := regexp.MustCompile(`(?:apitypes\.Alarm\{+\s*Name|\balarm): +"([a-z_0-9]+)"`)
 	err := filepath.WalkDir("../cmd/linnet/internal", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err

@@ -17,7 +17,9 @@ import (
 type birthHook struct{ payload.Decoder }
 
 func (*birthHook) OnStarting()                         {}
-func (h *birthHook) RecordSparkplug(a payload.Arrival) { h.Births().Record(a) }
+var _ mqtt.BirthRecorder = (*birthHook)(nil)
+
+func (h *birthHook) RecordSparkplug(a mqtt.SparkplugArrival) { h.Births().Record(payload.Arrival(a)) }
 
 func TestSparkplugIsShownWithTheBirthThatPrecededIt(t *testing.T) {
 	t.Parallel()

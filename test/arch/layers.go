@@ -62,9 +62,9 @@ var layers = []layer{
 	{"loadgen", "bench/loadgen", "foundations protocol"},
 	{"tests", "test/... bench/... mqtttest mqtt/tests/* mqtt/internal/testkit hooks/*/*test hooks/*/*/*test", "tests loadgen" + library},
 
-	{"apitypes", "rest/apitypes", ""},
 	{"adapters", "rest/adapt/...", "adapters management apitypes hooks" + core},
-	{"management", "rest/... metrics dashboard/... docs", "management apitypes" + core},
+	{"management", "rest rest/internal/... metrics dashboard/... docs", "management apitypes" + core},
+	{"apitypes", "rest/apitypes", ""},
 	{"hooks", "hooks/...", "hooks listeners" + core}, // see also hookMayImport
 	{"gateways", "listeners/quic listeners/coap", core},
 	{"listeners", "listeners/...", "foundations"},

@@ -16,7 +16,9 @@ type birthHook struct{ payload.Decoder }
 
 func (*birthHook) OnStarting() {}
 
-func (h *birthHook) RecordSparkplug(a payload.Arrival) { h.Births().Record(a) }
+var _ mqtt.BirthRecorder = (*birthHook)(nil)
+
+func (h *birthHook) RecordSparkplug(a mqtt.SparkplugArrival) { h.Births().Record(payload.Arrival(a)) }
 
 const (
 	nodeBirth, nodeData = "spBv1.0/g/NBIRTH/n", "spBv1.0/g/NDATA/n"
