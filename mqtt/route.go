@@ -112,7 +112,6 @@ type publication struct {
 	outcomes *arrivalOutcomes // nil unless its outcomes are collected
 
 	mayRepublish, hasRepublishes bool // see republishInline
-
 }
 
 // route delivers the publication to all receivers of a route, and returns their number. The caller flushes.

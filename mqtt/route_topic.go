@@ -35,7 +35,6 @@ type route struct {
 	uncached   bool             // it did not fit into router.routes, so lookupNext may overwrite it
 	watched    *watchList       // nil if the topic is not watched
 	history    *history.History // nil if no history records the topic
-
 }
 
 // lookup returns the route for a topic. The route's topic string is a copy and may be kept.

@@ -11,7 +11,7 @@ func (f *hotFile) ReadList(string) apitypes.ConfigEntries {
 }
 
 func (f *hotFile) ChangeEntry(_ string, c EntryChange) (string, []string, error) {
-	name, err := f.Change(EntryChange(c))
+	name, err := f.Change(c)
 	return name, []string{"mqtt.password"}, err
 }
 

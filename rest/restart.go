@@ -24,7 +24,7 @@ func (api *nodeAPI) restartOperations(a huma.API) {
 		if err := api.options.Restart(ctx); err != nil {
 			return nil, reloadProblem(err)
 		}
-		return respond(apitypes.Successor{api.options.Version}), nil
+		return respond(apitypes.Successor{Version: api.options.Version}), nil
 	})
 	register(a, operation{
 		id: "upgrade", method: http.MethodPost, path: "/upgrade", scope: apitypes.ScopeAdmin, tag: "node",
@@ -39,6 +39,6 @@ func (api *nodeAPI) restartOperations(a huma.API) {
 		if err != nil {
 			return nil, reloadProblem(err)
 		}
-		return respond(apitypes.Successor{version}), nil
+		return respond(apitypes.Successor{Version: version}), nil
 	})
 }

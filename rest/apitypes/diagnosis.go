@@ -16,7 +16,6 @@ type Finding struct {
 type Why struct {
 	Verdict  string    `json:"verdict" enum:"delivered,queued,perhaps,not_delivered" doc:"perhaps: a shared subscription may deliver the message to another client, or the permissions of an offline client depend on how it reconnects."`
 	Findings []Finding `json:"findings" nullable:"false"`
-
 }
 
 // TraceStep is one event in the handling of a packet or a message.

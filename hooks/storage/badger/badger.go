@@ -74,7 +74,6 @@ type Store struct {
 	wg      sync.WaitGroup
 
 	reclaimLogged time.Time // when reclaim last logged an error; only it uses this
-
 }
 
 // Open opens the store in o.Dir, or creates a new one. The error may match

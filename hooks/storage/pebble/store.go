@@ -56,7 +56,6 @@ type Store struct {
 	dead      deadRanges
 	reclaimer chan struct{} // closed when reclaiming has ended
 	stop      func()        // stops the reclaiming
-
 }
 
 // Open opens the store in o.Dir, or creates a new one. The error may match

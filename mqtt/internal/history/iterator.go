@@ -50,7 +50,7 @@ type Entry struct {
 // Message decodes the message. The caller may keep it.
 func (m *Entry) Message() Message {
 	h, r := m.span.history, storedMessage{member: m.member}
-	r.parseValue(h, m.value) // it was valid when it was scanned
+	r.parseValue(m.value) // it was valid when it was scanned
 	decoded := Message{Topic: m.Topic, Payload: slices.Clip(r.payload), Properties: r.properties, Publisher: string(r.origin)}
 	decoded.QoS = min(r.flags&flagQoSMask, 2)
 	decoded.Retain = r.flags&flagRetain != 0

@@ -191,11 +191,11 @@ func (r *storedMessage) parse(h *History, key string, value []byte) (ok bool) {
 		return false
 	}
 	r.key, r.size = key, int64(len(key)+len(value))
-	return r.parseValue(h, value)
+	return r.parseValue(value)
 }
 
 // parseValue decodes the value of a record whose key has been decoded.
-func (r *storedMessage) parseValue(h *History, value []byte) (ok bool) {
+func (r *storedMessage) parseValue(value []byte) (ok bool) {
 	fields := bucket.Reader{Rest: value}
 	r.value, r.flags = value, byte(fields.Number())
 	if rest := fields.Field(); len(rest) > 0 {

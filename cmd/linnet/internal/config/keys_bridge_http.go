@@ -25,7 +25,6 @@ type BridgeHTTP struct {
 	BatchDelay time.Duration
 	Timeout    time.Duration
 	Attempts   int // 0: the bridge decides
-
 }
 
 // BridgeAnswer holds paths into the responses of an HTTP address.

@@ -92,7 +92,7 @@ func errorText(err error) string {
 
 // Change implements rest.RuleFile.
 func (f *listFile) Change(c rest.EntryChange) (name string, err error) {
-	name, _, err = f.ChangeEntry(string(config.RuleList), rest.EntryChange(c))
+	name, _, err = f.ChangeEntry(string(config.RuleList), c)
 	return name, err
 }
 

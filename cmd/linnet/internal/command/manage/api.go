@@ -202,7 +202,6 @@ type apiClient struct {
 
 	warnings []string // about the changes so far
 	confirms bool     // requests have apitypes.ConfirmHeader
-
 }
 
 // apiError is an error response from the API.

@@ -15,9 +15,7 @@ import (
 // builtInUsers lets the management API's routes for names and passwords work on the user database.
 type builtInUsers struct{ db *userdb.DB }
 
-var (
-	_ rest.UserFinder = builtInUsers{}
-)
+var _ rest.UserFinder = builtInUsers{}
 
 // Find returns a user, or nil.
 func (d builtInUsers) Find(username string) (found *apitypes.User, err error) {

@@ -131,6 +131,4 @@ func (f *Fleet) forgetRestored(ctx context.Context) {
 	}
 }
 
-var (
-	_ mqtt.OnSubscribed = (*Fleet)(nil)
-)
+var _ mqtt.OnSubscribed = (*Fleet)(nil)
