@@ -255,7 +255,6 @@ func TestUsersImportAndSearch(t *testing.T) {
 	p.accessible("import and export")
 	p.importFile("export.jsonl", p.until("the export", `(await fetch(named('a', 'Download JSON Lines').href)).text()`))
 	p.see("main", "Replaced 120 users")
-	p.fill("Keep fields that the file omits", "")
 	p.importFile("one.csv", "username,disabled\ndevice-007,true\n")
 	p.see("main", "Replaced 1 user,")
 	b.expectStored("users/device-007", "read_only", "true")

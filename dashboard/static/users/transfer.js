@@ -46,7 +46,8 @@ async function upload(file, format, query, progress) {
 /** @param {AbortSignal} signal */
 export function transfer(signal) {
   const fitMerge = () => { // the broker always merges a password file
-    if (merge.disabled || format.value === passwd) merge.checked = merge.disabled = format.value === passwd;
+    merge.disabled = format.value === passwd;
+    merge.checked ||= merge.disabled;
   };
   const format = h('select', { onchange: fitMerge }, formats.map(({ type, label }) => h('option', { value: type }, label)));
   const input = h('input', { type: 'file', required: true });
@@ -54,7 +55,7 @@ export function transfer(signal) {
     format.selectedIndex = formats.findIndex(({ names }) => names.test(input.value));
     fitMerge();
   });
-  const merge = h('input', { type: 'checkbox' });
+  const merge = h('input', { type: 'checkbox', checked: true });
   const move = h('input', { type: 'checkbox' });
   const dryRun = h('input', { type: 'checkbox' });
   const button = h('button', { class: 'main' }, 'Import');

@@ -48,10 +48,10 @@ func newImportUsers(std cli.Streams) *cobra.Command {
 			"  passwd  a password file of Linnet or Mosquitto\n"+
 			"  acl     an ACL file of Linnet, Mosquitto or EMQX\n"+
 			"  emqx    the archive of emqx ctl data export, optionally followed by emqx.conf\n\n"+
-			"For jsonl and csv, the file - is standard input, and existing objects are replaced\n"+
-			"completely unless you pass --merge. The other formats always merge.", &im.apiFlags, 1, 4, needsDatabase(im.run))
+			"For jsonl and csv, the file - is standard input. Existing objects keep the fields that\n"+
+			"the file omits. A user whose password is unchanged stays connected.", &im.apiFlags, 1, 4, needsDatabase(im.run))
 	cmd.Flags().StringVar(&im.format, "format", "", "`format` of the file (default: csv for .csv and .tsv, emqx for .gz, jsonl for .jsonl, .ndjson, .json and -)")
-	cmd.Flags().BoolVar(&im.merge, "merge", false, "leave the fields of existing objects that the file omits unchanged")
+	cmd.Flags().BoolVar(&im.merge, "merge", true, "keep the fields that the file omits; with --merge=false, jsonl and csv replace existing objects completely")
 	cmd.Flags().BoolVar(&im.dryRun, "dry-run", false, "check the file and show what it would change, without changing anything")
 	cmd.Flags().BoolVar(&im.moveUsers, "move-users", false, "allow the file to take users out of their tenant")
 	cmd.Flags().StringVar(&im.loginMethod, "login-method", "", "set this login `method` for all users in the file: password, certificate or any")
@@ -106,6 +106,9 @@ func (im *userImport) convert(ctx context.Context, api *apiClient, progress *cli
 	if err == nil && !im.replaceCommon {
 		err = checkNoRuleRemoved(ctx, api, converted.Roles)
 	}
+	if err == nil && converted.HasNewHashes() {
+		err = keepHashes(ctx, api, converted)
+	}
 	if err != nil {
 		return fmt.Errorf("nothing was imported: %w", err)
 	}
@@ -120,6 +123,15 @@ func (im *userImport) convert(ctx context.Context, api *apiClient, progress *cli
 		pipe.CloseWithError(errors.Join(converted.Encode(out), out.Flush()))
 	})
 	return errors.Join(im.upload(ctx, api, progress, lines), lines.Close())
+}
+
+// keepHashes leaves the users connected whose passwords are unchanged.
+func keepHashes(ctx context.Context, api *apiClient, converted *userfiles.Import) error {
+	export, err := api.open(ctx, http.MethodGet, userDatabasePath+"export", nil, http.NoBody, "")
+	if err != nil {
+		return err
+	}
+	return errors.Join(converted.KeepHashes(export), export.Close())
 }
 
 // checkNoRuleRemoved fails if a stored role has a rule that its replacement lacks. Keeping that rule would not be

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -55,7 +54,7 @@ func (d builtInUsers) SetReadOnly(username, password string) (replaced bool, err
 }
 
 func (d builtInUsers) set(username, password string, readOnly bool) (replaced bool, err error) {
-	hash, err := passwd.Hash(passwd.Argon2id, []byte(password))
+	hash, err := userdb.HashPassword(password, d.db.PasswordHash(username))
 	if err != nil {
 		return false, err
 	}

@@ -26,17 +26,48 @@ func TestImportReportsAndGuardsChanges(t *testing.T) {
 		status      int
 		want        string
 	}{
-		{"dry_run=true", "username,tenant\nann,acme\n", 200, "password removed"},
-		{"dry_run=true&merge=true", "username,password\nann,p\n" + many.String(), 200, `"created":{"users":5000`},
+		{"dry_run=true&merge=false", "username,tenant\nann,acme\n", 200, "password removed"},
+		{"dry_run=true", "username,password\nann,p\n" + many.String(), 200, `"created":{"users":5000`},
 		{"dry_run=true", "username\nnew \n", 200, "has a space"},
 		{"dry_run=true&move_users=true", "username,tenant\nann,globex\n", 200, "tenant changed"},
 		{"", "username,tenant\nann,globex\n", 422, "belongs to tenant acme"},
-		{"merge=true", "username,disabled\nann ,true\n", 422, "only by spaces"},
-		{"merge=true", "username,password_hash,disabled\nann,,FALSCH\n", 200, "updated"},
+		{"", "username,disabled\nann ,true\n", 422, "only by spaces"},
+		{"", "username,password_hash,disabled\nann,,FALSCH\n", 200, "updated"},
 	} {
 		if a.expect("POST import?"+tc.query, csvType, tc.file, tc.status, tc.want); a.get("export", "") != before {
 			t.Fatalf("%s %.50q has changed the database", tc.query, tc.file)
 		}
+	}
+}
+
+// Connected clients are compared with their user's hash, so an unchanged export means that nobody is disconnected.
+func TestUnchangedPasswordKeepsItsHash(t *testing.T) {
+	t.Parallel()
+	const file, user = "username,password\nann,first\n", `{"username":"ann","password":"first"}`
+	a := newTestAPI(t)
+	a.expect("POST import", csvType, file, 200, "added")
+	before := a.get("export", "")
+	for _, tc := range []struct {
+		request, kind, body string
+		status              int
+	}{
+		{"POST import", csvType, file, 200},
+		{"POST import?dry_run=true", csvType, file, 200},
+		{"POST import?merge=false", csvType, file, 200},
+		{"POST import", csvType, "username\nann\n", 200},
+		{"POST import", jsonLinesType, `{"user":` + user + "}", 200},
+		{"PUT users/ann", jsonType, user, 204},
+	} {
+		response := a.expect(tc.request, tc.kind, tc.body, tc.status, "")
+		if a.get("export", "") != before || strings.Contains(response, "password") {
+			t.Fatalf("%s %q has changed the password: %s", tc.request, tc.body, response)
+		}
+	}
+	for _, query := range []string{"?dry_run=true", ""} {
+		a.expect("POST import"+query, csvType, "username,password\nann,second\n", 200, "password changed")
+	}
+	if !userdb.Matches("second", a.DB().PasswordHash("ann")) {
+		t.Error("the new password is not valid")
 	}
 }
 

@@ -111,7 +111,7 @@ func (r *routes) comqttSetUser(q *http.Request) (any, error) {
 	if hash, err := (&passwd.Format{Hash: "bcrypt"}).Line(in.Password, ""); err == nil { // comqtt leaves hashing to the caller
 		a.Password, a.PasswordHash = "", hash
 	}
-	if err := a.hash(); err != nil {
+	if err := a.hash(r.db().PasswordHash(name)); err != nil {
 		return nil, err
 	}
 	return comqttUser{Username: name}, r.editUser(q, name, func(u *userdb.User) error {

@@ -50,7 +50,14 @@ func (r *routes) parseAccount(ctx context.Context, a *account) (*userdb.User, er
 		r.tenantHashing.Lock()
 		defer r.tenantHashing.Unlock()
 	}
-	return &a.User, a.hash()
+	current := ""
+	if a.Password != "" && r.db != nil { // Setup has no database
+		stored, err := r.db().User(a.Name)
+		if err == nil && r.visible(ctx, stored) {
+			current = stored.PasswordHash
+		}
+	}
+	return &a.User, a.hash(current)
 }
 
 // confineChange checks that the caller may store an object, and gives a user the caller's tenant. previous is nil if

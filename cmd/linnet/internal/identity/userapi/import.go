@@ -38,7 +38,7 @@ func bulkContent() map[string]*huma.MediaType {
 
 // importInput gives the operation the body as a stream.
 type importInput struct {
-	Merge       bool   `query:"merge" doc:"If true, an existing object keeps the fields that the file omits. Otherwise it is replaced completely."`
+	Merge       bool   `query:"merge" default:"true" doc:"If true, an existing object keeps the fields that the file omits. If false, it is replaced completely."`
 	DryRun      bool   `query:"dry_run" doc:"If true, the file is checked and the result is reported, but nothing changes."`
 	MoveUsers   bool   `query:"move_users" doc:"If true, the file may take users out of their tenant. Otherwise that is an error."`
 	LoginMethod string `query:"login_method" enum:"any,password,certificate" doc:"The login method of all users in the file, whatever the file or the database has for them."`
@@ -161,8 +161,10 @@ func (im *importer) put(e *entry) error {
 		return err
 	}
 	im.objects.Add(1)
-	if u := e.User; im.dryRun && u != nil && u.Password != "" && u.PasswordHash == "" {
-		u.Password, u.PasswordHash = "", unusableHash
+	if e.User != nil && e.User.Password != "" {
+		if err := im.hash(e.User); err != nil {
+			return err
+		}
 	}
 	return e.write(func(o userdb.Object) error {
 		if u, ok := o.(*userdb.User); ok {
@@ -173,4 +175,21 @@ func (im *importer) put(e *entry) error {
 		}
 		return im.tx.PutOnce(o)
 	})
+}
+
+// hash replaces a user's password with its hash. A dry run only compares it with the stored one.
+func (im *importer) hash(a *account) error {
+	current := ""
+	if stored, err := im.tx.User(a.Name); err == nil { // the write reports a failed store
+		current = stored.PasswordHash
+	}
+	if !im.dryRun || a.PasswordHash != "" {
+		return a.hash(current)
+	}
+	a.PasswordHash = unusableHash
+	if userdb.Matches(a.Password, current) {
+		a.PasswordHash = current
+	}
+	a.Password = ""
+	return nil
 }

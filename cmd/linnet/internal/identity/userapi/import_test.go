@@ -130,14 +130,14 @@ func TestExportRoundTrip(t *testing.T) {
 func TestMerge(t *testing.T) {
 	a := newTestAPI(t)
 	a.expect("POST import", jsonLinesType, sampleRoles+sampleUsers, 200, "")
-	a.expect("POST import?merge=true", jsonLinesType, `{"user":{"username":"ann","read_only":false,"rules":[{"allow":false,"action":"all","topic":"b"}]}}`+"\n"+
+	a.expect("POST import", jsonLinesType, `{"user":{"username":"ann","read_only":false,"rules":[{"allow":false,"action":"all","topic":"b"}]}}`+"\n"+
 		`{"settings":{"anonymous_group":"g"}}`, 200, "")
 	a.get("export", sampleHash+`","disabled":true,"rules":[{"allow":false,"action":"all","topic":"b"}]}`)
 	a.get("settings", `"receive":true,"unsubscribe":true},"anonymous_group":"g","common_group":"g"`)
 	a.expect("POST import?merge=true", csvType, "username,rules,password\nann,,new\nbob,,", 200, "")
 	a.get("users/ann", `{"username":"ann","disabled":true,"has_password":true}`)
 	a.get("export", `"ann","password_hash":"$argon2id`)
-	a.expect("POST import", csvType, "username\nann", 200, "")
+	a.expect("POST import?merge=false", csvType, "username\nann", 200, "")
 	a.get("users/ann", `{"username":"ann"}`)
 }
 

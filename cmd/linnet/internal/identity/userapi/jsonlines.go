@@ -25,7 +25,7 @@ type entry struct {
 	User     *account         `json:"user,omitempty"`
 }
 
-// write passes the entry's object to put, with its password hashed.
+// write passes the entry's object to put.
 func (e *entry) write(put func(userdb.Object) error) error {
 	var objects []userdb.Object
 	if e.Role != nil {
@@ -38,9 +38,6 @@ func (e *entry) write(put func(userdb.Object) error) error {
 		objects = append(objects, e.Settings)
 	}
 	if e.User != nil {
-		if err := e.User.hash(); err != nil {
-			return err
-		}
 		objects = append(objects, &e.User.User)
 	}
 	if len(objects) != 1 {

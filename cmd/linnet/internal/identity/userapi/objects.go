@@ -16,7 +16,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -28,15 +27,15 @@ type account struct {
 	HasPassword bool   `json:"has_password,omitempty" readOnly:"true"`
 }
 
-// hash replaces the password with its hash.
-func (a *account) hash() (err error) {
+// hash replaces the password with its hash. current is the user's stored hash, or "".
+func (a *account) hash(current string) (err error) {
 	switch {
 	case a.Password == "":
 		return nil
 	case a.PasswordHash != "":
 		return &userdb.InvalidError{Field: "password", Reason: "cannot be combined with password_hash"}
 	}
-	a.PasswordHash, err = passwd.Hash(passwd.Argon2id, []byte(a.Password))
+	a.PasswordHash, err = userdb.HashPassword(a.Password, current)
 	a.Password = ""
 	return err
 }

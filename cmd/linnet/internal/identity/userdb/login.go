@@ -221,3 +221,30 @@ func UserOfPasswordFile(name, encoded string) *User {
 	hash, readOnly := strings.CutSuffix(encoded, passwd.ReadOnly(""))
 	return &User{Name: name, PasswordHash: hash, ReadOnly: readOnly}
 }
+
+// Matches reports whether a password is the one of a hash, which may be "".
+func Matches(password, hash string) bool {
+	if hash == "" {
+		return false
+	}
+	stored, err := new(passwd.Format).Read(hash, "")
+	return err == nil && stored.Matches([]byte(password))
+}
+
+// HashPassword returns the hash to store for a user whose hash is current, or "". It keeps a hash that matches, because a
+// new one disconnects the user's clients.
+func HashPassword(password, current string) (string, error) {
+	if Matches(password, current) {
+		return current, nil
+	}
+	return passwd.Hash(passwd.Argon2id, []byte(password))
+}
+
+// PasswordHash returns the hash of a user's password, or "" if it has none or cannot be read.
+func (db *DB) PasswordHash(username string) string {
+	u, err := db.User(username)
+	if err != nil {
+		return ""
+	}
+	return u.PasswordHash
+}

@@ -128,8 +128,8 @@ func (im *emqxImporter) writeUsers(users map[string]emqxUser, format *passwd.For
 	return nil
 }
 
-// line returns the user's password hash in the format of a password file.
-func (u emqxUser) line(format *passwd.Format, salted, slow bool) (string, error) {
+// resolve returns the user with the salt that applies, and with its password if EMQX has stored that in clear text.
+func (u emqxUser) resolve(format *passwd.Format, salted bool) emqxUser {
 	if !salted && format.Hash != "pbkdf2" {
 		u.salt = ""
 	}
@@ -138,6 +138,12 @@ func (u emqxUser) line(format *passwd.Format, salted, slow bool) (string, error)
 			u.password = strings.TrimSuffix(u.hash, u.salt)
 		}
 	}
+	return u
+}
+
+// line returns the user's password hash in the format of a password file.
+func (u emqxUser) line(format *passwd.Format, salted, slow bool) (string, error) {
+	u = u.resolve(format, salted)
 	switch {
 	case u.password == "":
 		return format.Line(u.hash, u.salt)

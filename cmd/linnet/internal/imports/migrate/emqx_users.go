@@ -11,9 +11,10 @@ import (
 
 // EMQXDatabase is the content of EMQX's built-in database.
 type EMQXDatabase struct {
-	Hashes map[string]string // by username, as in a password file
-	ACL    string            // an acl.conf, which begins with rules for the superusers
-	Notes  []string          // what else affects EMQX's decisions
+	Hashes    map[string]string // by username, as in a password file
+	Passwords map[string]string // of the users whose password EMQX has in clear text
+	ACL       string            // an acl.conf, which begins with rules for the superusers
+	Notes     []string          // what else affects EMQX's decisions
 }
 
 // ReadEMQXDatabase reads the archive of "emqx ctl data export", and the other files that "config import emqx" accepts.
@@ -34,7 +35,7 @@ func ReadEMQXDatabase(names, environ []string) (*EMQXDatabase, error) {
 	if err != nil {
 		return nil, err
 	}
-	db := &EMQXDatabase{Hashes: map[string]string{}}
+	db := &EMQXDatabase{Hashes: map[string]string{}, Passwords: map[string]string{}}
 	users, rules := db.find(im, "authentication", "backend"), db.find(im, "authorization.sources", "type")
 	if users == nil && rules == nil {
 		return nil, errors.New("these files do not enable EMQX's built-in database; also pass emqx.conf or the Compose file")
@@ -85,6 +86,9 @@ func (db *EMQXDatabase) readUsers(im *emqxImporter, n *hocon.Node) error {
 	for name, u := range users {
 		if db.Hashes[name], err = u.line(&format, salted, len(users) <= maxSlowHashes); err != nil {
 			return fmt.Errorf("user %q: %w", name, err)
+		}
+		if password := u.resolve(&format, salted).password; password != "" {
+			db.Passwords[name] = password
 		}
 		if u.super {
 			superusers = append(superusers, name)

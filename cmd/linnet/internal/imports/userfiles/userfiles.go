@@ -4,6 +4,7 @@ package userfiles
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -26,6 +27,8 @@ type Import struct {
 	shared []map[string]any         // the lines for roles, groups and settings
 	hashes map[string]string        // by username, as in a password file
 	rules  map[string][]userdb.Rule // by username
+
+	passwords map[string]string // by username, for the hashes that the conversion has generated
 }
 
 // PasswordFile converts a password file.
@@ -73,8 +76,29 @@ func EMQX(paths, environ []string, settings *userdb.Settings) (*Import, error) {
 	if err != nil {
 		return nil, err
 	}
-	im := &Import{Notes: db.Notes, hashes: db.Hashes}
+	im := &Import{Notes: db.Notes, hashes: db.Hashes, passwords: db.Passwords}
 	return im, im.addACL(file, settings)
+}
+
+// HasNewHashes reports whether the conversion has hashed passwords.
+func (im *Import) HasNewHashes() bool { return len(im.passwords) > 0 }
+
+// KeepHashes replaces such hashes with those in an export of the database, if they match.
+func (im *Import) KeepHashes(export io.Reader) error {
+	for lines := json.NewDecoder(export); ; {
+		var line struct{ User userdb.User }
+		err := lines.Decode(&line)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("read the stored users: %w", err)
+		}
+		password, ok := im.passwords[line.User.Name]
+		if ok && userdb.Matches(password, line.User.PasswordHash) {
+			im.hashes[line.User.Name] = line.User.PasswordHash
+		}
+	}
 }
 
 // usernames returns the sorted names of all users.
