@@ -105,8 +105,12 @@ func (h Host) RecordChange(ctx context.Context, status int, attrs ...slog.Attr) 
 	h.handler.auditor.recordChange(ctx, status, attrs...)
 }
 
-// CheckNewAccount returns an error if an account with this name could not log in to a tenant, which may be "".
+// CheckNewAccount returns an error if an account with this name could not log in to a tenant, which may be "", or
+// could get the API keys of a deleted account.
 func (h Host) CheckNewAccount(name, tenant string) error {
+	if err := h.handler.revokeOrphanedKeys(); err != nil {
+		return err
+	}
 	return h.handler.tenantLogins.checkNewAccount(name, tenant)
 }
 

@@ -96,6 +96,7 @@ func New(o Options) (*Handler, error) {
 		cancel()
 		return nil, fmt.Errorf("rest: %w", err)
 	}
+	h.reconcileKeys()
 	h.registerTenantResources()
 	if observe := o.OnFailedHandshake; observe != nil {
 		observe(h.recorder.HandshakeFailed)

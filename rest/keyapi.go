@@ -80,12 +80,17 @@ func (api *keyAPI) createKey(ctx context.Context, in *createKeyInput) (*body[new
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	key, token, err := api.keys.create(tenant, api.logins.newKeyBinding(t), in.Body.Name, in.Body.Scopes, in.Body.Expires)
+	who := identityOf(ctx)
+	key, token, err := api.keys.create(who, tenant, api.logins.newKeyBinding(t), in.Body.Name, in.Body.Scopes, in.Body.Expires)
 	if err != nil {
 		return nil, problemOf(err)
 	}
 	if t.Deleted() { // afterward, so that a concurrent deletion cannot miss the key
 		return nil, problemOf(errors.Join(mqtt.ErrNoTenant, api.keys.Revoke(key.ID)))
+	}
+	if !api.keys.stillValid(who) { // the same for the caller's account
+		_ = api.keys.Revoke(key.ID) // it may be gone already, and nobody has its token
+		return nil, huma.Error401Unauthorized("this login has ended")
 	}
 	addAudit(ctx, slog.String("key", key.ID), slog.String("name", key.Name), slog.Any("scopes", key.Scopes))
 	return respond(newKey{key, token}), nil

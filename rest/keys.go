@@ -45,6 +45,7 @@ type Keys struct {
 	share    func() error
 	mu       sync.RWMutex
 	list     map[string]*storedKey
+	unsaved  bool // the file may still have revoked keys
 }
 
 const (
@@ -81,6 +82,15 @@ func OpenKeys(path string) (*Keys, error) {
 	return k, nil
 }
 
+// ReadKeys is like OpenKeys for a file that someone else maintains. Changes stay in memory.
+func ReadKeys(path string) (*Keys, error) {
+	k, err := OpenKeys(path)
+	if err == nil {
+		k.inMemory = true
+	}
+	return k, err
+}
+
 // Share registers f to be called after every change to the file, before the change takes effect. An error
 // from f undoes the change.
 func (k *Keys) Share(f func() error) { k.share = f }
@@ -95,12 +105,12 @@ func (k *Keys) Create(name string, scopes []apitypes.Scope, expires time.Time) (
 // first tenant with that name that a Handler finds.
 func (k *Keys) CreateForTenant(tenant, name string, scopes []apitypes.Scope, expires time.Time) (apitypes.Key, string, error) {
 	if tenant == "" {
-		return k.create("", "", name, scopes, expires)
+		return k.create(&identity{}, "", "", name, scopes, expires)
 	}
-	return k.create(tenant, notBound, name, scopes, expires)
+	return k.create(&identity{}, tenant, notBound, name, scopes, expires)
 }
 
-func (k *Keys) create(tenant, tenantID, name string, scopes []apitypes.Scope, expires time.Time) (apitypes.Key, string, error) {
+func (k *Keys) create(by *identity, tenant, tenantID, name string, scopes []apitypes.Scope, expires time.Time) (apitypes.Key, string, error) {
 	if err := validKey(name, scopes, expires); err != nil {
 		return apitypes.Key{}, "", err
 	}
@@ -114,6 +124,7 @@ func (k *Keys) create(tenant, tenantID, name string, scopes []apitypes.Scope, ex
 	if k.countLocked(func(*storedKey) bool { return true }) >= maximumKeys {
 		return apitypes.Key{}, "", fmt.Errorf("the limit of %d API keys has been reached; revoke unused keys", maximumKeys)
 	}
+	key.Creator, key.Account = k.originLocked(by)
 	k.list[id] = key
 	if err := k.changeLocked(func() { delete(k.list, id) }); err != nil {
 		return apitypes.Key{}, "", err
@@ -225,6 +236,7 @@ func (k *Keys) changeLocked(undo func()) error {
 		err = k.share()
 	}
 	if err == nil {
+		k.unsaved = false
 		return nil
 	}
 	undo()

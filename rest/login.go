@@ -18,6 +18,7 @@ type identity struct {
 	name      string // for the audit log
 	scopes    []apitypes.Scope
 	key       string      // ID of the API key; "" for a user
+	isAccount bool        // it is one of Options.Accounts
 	guessable bool        // authenticated by a human-chosen password
 	proof     string      // the hash of the password or key
 	revoked   func() bool // reports whether the account or the single sign-on settings have changed; may be nil
@@ -45,6 +46,7 @@ type password struct {
 	hash    [sha256.Size]byte
 	random  bool
 	local   bool // valid only for requests from localhost
+	account bool // it belongs to one of Options.Accounts
 	scopes  []apitypes.Scope
 	tenant  string
 	slow    *slowHash // nil unless the password is configured as a hash
@@ -113,7 +115,7 @@ func (p *password) matches(ctx context.Context, text string, throttled func() bo
 
 func (p *password) identity(name string) *identity {
 	proof := string(p.hash[:]) + strconv.FormatBool(p.local) // making a password local invalidates remote logins
-	return &identity{name: name, scopes: p.scopes, guessable: !p.random, proof: proof, tenant: p.tenant, revoked: p.revoked.Load}
+	return &identity{name: name, scopes: p.scopes, isAccount: p.account, guessable: !p.random, proof: proof, tenant: p.tenant, revoked: p.revoked.Load}
 }
 
 func (l *credentials) key(token string) *identity {

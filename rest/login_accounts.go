@@ -43,8 +43,8 @@ func (a *Account) validate(o *Options) error {
 	return nil
 }
 
-// SetAccounts replaces Options.Accounts. The logins and streams of removed or changed accounts end. After an error nothing
-// has changed. Calls must not overlap.
+// SetAccounts replaces Options.Accounts. The logins and streams of removed or changed accounts end, and the API keys of
+// removed accounts are revoked, as they are by New. After an error nothing has changed. Calls must not overlap.
 func (h *Handler) SetAccounts(accounts []Account) error {
 	for _, a := range accounts {
 		if err := a.validate(&h.options); err != nil {
@@ -53,6 +53,7 @@ func (h *Handler) SetAccounts(accounts []Account) error {
 	}
 	h.tenantLogins.setAccounts(accounts)
 	h.credentials.setAccounts(accounts)
+	h.reconcileKeys()
 	if h.tenantLogins.tenants != nil {
 		h.tenantLogins.bindExisting()
 	}
@@ -83,6 +84,7 @@ func (p *password) equal(other *password) bool {
 func (a *Account) password() *password {
 	p := newPassword(a.Password)
 	p.local, p.scopes, p.tenant = a.Local, slices.Clone(a.Scopes), a.Tenant
+	p.account = true
 	if a.Verify != nil {
 		p.random, p.slow = false, &slowHash{verify: a.Verify, running: make(chan struct{}, 1)}
 	}

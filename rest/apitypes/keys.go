@@ -40,6 +40,8 @@ type Key struct {
 	Name    string    `json:"name" doc:"The purpose of the API key."`
 	Scopes  []Scope   `json:"scopes" enum:"metrics,inspect,read,publish,admin,certificates" doc:"The permissions of the API key. metrics: read metrics and health. inspect: read everything except payloads. read: read everything. publish: publish messages. admin: full access. certificates: issue device certificates."`
 	Tenant  string    `json:"tenant,omitzero" doc:"The tenant that the API key is confined to. Omitted for an operator's key."`
+	Creator string    `json:"creator,omitzero" doc:"Who created the API key, directly or through other keys. Omitted if that is unknown."`
+	Account string    `json:"account,omitzero" doc:"The account that owns the API key. Deleting the account revokes the key."`
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero" doc:"When the API key expires. Omitted if it never expires."`
 	Used    time.Time `json:"used,omitzero" doc:"When the API key was last used since the broker started, to the minute."`

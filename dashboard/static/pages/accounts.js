@@ -51,9 +51,15 @@ function edit(account) {
 
 /** @param {API.Account} account */
 async function remove(account) {
-  if (!await ask('Delete this account?', `${visible(account.name)} will be logged out. API keys that they have created remain valid.`, 'Delete')) return;
   await attempt(async () => {
-    await send('DELETE', path(account));
+    const [list, { accounts: all }] = await Promise.all([get('keys'), get('config/accounts')]);
+    const owned = list.keys.filter((k) => k.account === account.name);
+    const others = new Set(['admin', ...all.filter((a) => !a.tenant && a.name !== account.name).map((a) => a.name)]);
+    const keysTo = h('select', {}, h('option', { value: '' }, 'Revoke them'), [...others].map((name) => h('option', { value: name }, `Hand them over to ${visible(name)}`)));
+    const text = h('div', { class: 'stack' }, h('p', {}, `${visible(account.name)} will be logged out.`),
+      owned.length > 0 && [h('p', {}, `The account owns these API keys: ${owned.map((k) => visible(k.name)).join(', ')}.`), h('label', {}, 'Its API keys', keysTo)]);
+    if (!await ask('Delete this account?', text, 'Delete')) return undefined;
+    await send('DELETE', path(account), { query: { keys_to: keysTo.value || undefined } });
     return 'Deleted.';
   });
 }

@@ -21,6 +21,7 @@ export function keys({ signal }) {
     label: 'API keys', key: (k) => k.id,
     columns: [
       { title: 'Name', text: (k) => visible(k.name) }, { title: 'Scopes', text: (k) => (k.scopes ?? []).join(', ') + (k.tenant ? ` (tenant ${k.tenant})` : '') }, { title: 'Created', kind: 'wide', text: (k) => date(k.created) },
+      { title: 'Creator', kind: 'wide', text: (k) => visible(k.creator ?? '') }, { title: 'Account', kind: 'wide', text: (k) => visible(k.account ?? '') },
       { title: 'Actions', kind: 'number', text: () => 'x', draw: (k) => h('button', { type: 'button', class: 'plain', 'aria-label': `Revoke ${k.name}`, onclick: () => revoke(k) }, 'Revoke') },
     ],
   }));

@@ -2,6 +2,8 @@ package manage
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -34,11 +36,46 @@ func newAccounts(std cli.Streams) *cobra.Command {
 			func(ctx context.Context, api *apiClient, args []string) error {
 				return api.call(ctx, http.MethodPatch, accountPath(args[0]), nil, map[string]any{"scopes": strings.Split(args[1], ",")}, nil)
 			}),
-		apiCommand("delete NAME", "Delete an account and end its sessions", "", &apiFlags{}, 1, 1,
-			func(ctx context.Context, api *apiClient, args []string) error {
-				return api.call(ctx, http.MethodDelete, accountPath(args[0]), nil, nil, nil)
-			}))
+		newDeleteAccount(std))
 	return cmd
+}
+
+func newDeleteAccount(std cli.Streams) *cobra.Command {
+	var keysTo string
+	var yes bool
+	const short = "Delete an account, end its sessions and revoke its API keys"
+	cmd := apiCommand("delete NAME", short, short+".\nOn a terminal, it first lists the keys and asks for confirmation.", &apiFlags{}, 1, 1,
+		func(ctx context.Context, api *apiClient, args []string) error {
+			if _, interactive := std.Terminal(); interactive && !yes && keysTo == "" {
+				if err := confirmRevocation(ctx, std, api, args[0]); err != nil {
+					return err
+				}
+			}
+			query := url.Values{}
+			set(query, "keys_to", keysTo)
+			return api.call(ctx, http.MethodDelete, accountPath(args[0]), query, nil, nil)
+		})
+	cmd.Flags().StringVar(&keysTo, "keys-to", "", "hand the API keys over to this `account`, or to admin, instead of revoking them")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+// confirmRevocation lists the API keys of an account, if it has any, and asks whether to revoke them.
+func confirmRevocation(ctx context.Context, std cli.Streams, api *apiClient, account string) error {
+	var list struct{ Keys []apitypes.Key }
+	if err := api.call(ctx, http.MethodGet, "/keys", nil, nil, &list); err != nil {
+		return err
+	}
+	owned := ""
+	for i := range list.Keys {
+		if key := &list.Keys[i]; key.Account == account {
+			owned += fmt.Sprintf("  %s  %s\n", key.ID, printableText(key.Name))
+		}
+	}
+	if owned != "" && !std.Confirm("Deleting this account revokes its API keys:\n"+owned+"Continue?") {
+		return errors.New("nothing was changed; to keep the keys, use --keys-to ACCOUNT")
+	}
+	return nil
 }
 
 const accountPromptHelp = "The password is prompted for, or read from standard input. Only its hash is saved."

@@ -19,7 +19,8 @@ func newKeys(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	cmd := apiCommand("keys", "List, create and revoke API keys", "List the API keys of a running broker.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			return printList(ctx, api, "/keys", newTable(std.Out, f.json, "ID", "NAME", "SCOPES", "CREATED", "EXPIRES", "USED").ifEmpty(std.Err, "no API keys"), (*keyEntry).cells)
+			t := newTable(std.Out, f.json, "ID", "NAME", "SCOPES", "CREATED", "EXPIRES", "USED", "CREATOR", "ACCOUNT").ifEmpty(std.Err, "no API keys")
+			return printList(ctx, api, "/keys", t, (*keyEntry).cells)
 		})
 	cmd.AddCommand(newShowListed(std, "/keys", "an API key"), newCreateKey(std), newRevokeKey())
 	return cmd
@@ -41,7 +42,7 @@ func (k *keyEntry) cells() []string {
 	if k.Tenant != "" {
 		scopes += "@" + k.Tenant
 	}
-	return []string{k.ID, k.Name, scopes, ago(&k.Created), expires, ago(&k.Used)}
+	return []string{k.ID, k.Name, scopes, ago(&k.Created), expires, ago(&k.Used), k.Creator, k.Account}
 }
 
 func newCreateKey(std cli.Streams) *cobra.Command {

@@ -30,7 +30,7 @@ func (a *api) registerAccounts() {
 	huma.Register(h.API, h.Describe("listAccounts", http.MethodGet, path, "List the dashboard accounts"), a.listAccounts)
 	huma.Register(h.API, add, a.addAccount)
 	huma.Register(h.API, a.change("changeAccount", http.MethodPatch, path+"/{name}", "Change an account's password or scopes"), a.changeAccount)
-	huma.Register(h.API, a.change("removeAccount", http.MethodDelete, path+"/{name}", "Remove an account and end its sessions"), a.removeAccount)
+	huma.Register(h.API, a.change("removeAccount", http.MethodDelete, path+"/{name}", "Remove an account, end its sessions and revoke its API keys"), a.removeAccount)
 }
 
 type accountList struct {
@@ -129,14 +129,29 @@ func (a *api) changeAccount(ctx context.Context, in *changeAccountInput) (*struc
 	})
 }
 
-type accountInput struct {
-	Name string `path:"name"`
+type removeAccountInput struct {
+	Name   string `path:"name"`
+	KeysTo string `query:"keys_to" doc:"The account that gets the API keys, or admin. Otherwise they are revoked, and the warnings list them."`
 }
 
-func (a *api) removeAccount(ctx context.Context, in *accountInput) (*struct{}, error) {
-	return nil, a.editAccount(ctx, in.Name, func(u *config.AdminUser) (config.StoredChange, error) {
+func (a *api) removeAccount(ctx context.Context, in *removeAccountInput) (*apitypes.Warnings, error) {
+	var revoked []string
+	err := a.editAccount(ctx, in.Name, func(u *config.AdminUser) (config.StoredChange, error) {
+		if in.KeysTo != "" {
+			a.host.Audit(ctx, slog.String("keys_to", in.KeysTo))
+			if err := a.host.HandOverKeys(u.Name, in.KeysTo); err != nil {
+				return config.StoredChange{}, err
+			}
+		}
+		for _, key := range a.host.KeysOf(u.Name) {
+			revoked = append(revoked, fmt.Sprintf("the API key %s (%s) was revoked", key.ID, key.Name))
+		}
 		return config.StoredChange{Key: string(config.AccountList), Name: u.Name, Deleted: true}, nil
 	})
+	if err != nil {
+		return nil, err
+	}
+	return rest.Warn(revoked), nil
 }
 
 // editAccount saves the change that edit derives from a copy of an account.

@@ -157,7 +157,7 @@ func (s *followerAPI) ensureLocalAPI() error {
 	if err != nil {
 		return err
 	}
-	keys, err := rest.OpenKeys(in(datadir.KeysFile))
+	keys, err := rest.ReadKeys(in(datadir.KeysFile))
 	if err != nil {
 		return err
 	}
