@@ -12,7 +12,7 @@ import (
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// configListAPI implements the operations that edit the bridges or the histories in the configuration file.
+// configListAPI implements the operations that edit the bridges or the histories.
 type configListAPI struct {
 	file      ListFile // may be nil
 	list      string   // its key in the file
@@ -39,7 +39,7 @@ type testEntryInput struct {
 }
 
 func (api *configListAPI) register(a huma.API) {
-	const about = "Edits only this entry's lines in the configuration file, then reloads the file. If the file cannot be edited, the change is stored with the broker's data."
+	const about = "The change applies at once, and is stored with the broker's data. The configuration file is not modified."
 	one, many := strings.ToLower(api.one), strings.ToLower(api.many)
 	path, problems := "/config/"+many, []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable}
 	entry := &editable{version: func(ctx huma.Context) (string, error) {
@@ -50,7 +50,7 @@ func (api *configListAPI) register(a huma.API) {
 	}}
 	register(a, operation{
 		id: "listWritten" + api.many, method: http.MethodGet, path: path, scope: apitypes.ScopeAdmin, tag: api.list,
-		summary: "List the " + many + " as written in the configuration file",
+		summary: "List the " + many + " as YAML",
 	}, func(context.Context, *struct{}) (*body[apitypes.ConfigEntries], error) {
 		return respond(api.entries()), nil
 	})

@@ -47,7 +47,7 @@ type changeRuleInput struct {
 }
 
 func (api *ruleAPI) ruleFileOperations(a huma.API) {
-	const about = "Edits only this rule's lines in the configuration file, then reloads the file. If the file cannot be edited, the change is stored with the broker's data."
+	const about = "The change applies at once, and is stored with the broker's data. The configuration file is not modified."
 	rule := &editable{version: func(ctx huma.Context) (string, error) {
 		if found := api.writtenRule(ctx.Param("name")); found != nil {
 			return versionOf(found.Text)
@@ -56,7 +56,7 @@ func (api *ruleAPI) ruleFileOperations(a huma.API) {
 	}}
 	register(a, operation{
 		id: "listWrittenRules", method: http.MethodGet, path: "/config/rules", scope: apitypes.ScopeAdmin, tag: "rules",
-		summary: "List the rules as written in the configuration file",
+		summary: "List the rules as YAML",
 	}, func(context.Context, *struct{}) (*body[apitypes.WrittenRules], error) {
 		return respond(api.writtenRules()), nil
 	})

@@ -41,11 +41,9 @@ func TestEditBridgesAndHistories(t *testing.T) {
 	p.click("Save anyway")
 	p.see("[aria-label=sensors]", "lower/#")
 	saved, err := os.ReadFile(file)
-	if err != nil || !strings.HasPrefix(string(saved), "# Ours.\n") || os.Chmod(file, 0o400) != nil {
+	if err != nil || !strings.HasPrefix(string(saved), "# Ours.\n") {
 		t.Fatalf("%v, and the file has\n%s", err, saved)
 	}
-	p.click("Edit: sensors")
-	p.click("Save")
 	p.click("Edit: sensors")
 	p.see("main", "Source: stored")
 }

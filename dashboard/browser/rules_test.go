@@ -3,7 +3,6 @@ package browser
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 )
@@ -71,16 +70,16 @@ func TestRules(t *testing.T) {
 	p.until("no markup of strangers", `!window.hacked && !document.querySelector('main img')`)
 }
 
-// A rule is tried with what comes before it is on, and the file keeps what people wrote.
+// A rule is tried with what comes before it is on, and the file stays as it is.
 func TestWriteRule(t *testing.T) {
 	t.Parallel()
 	const before = "# Ours.\nrules: [] # none yet\n"
 	const text = "name: warm # by Ann\nfilters: [room/+]\nwhen: payload > 20\nto: [{publish: warm}]\n"
 	file := configured(t, before)
-	has := func(want string) {
+	checkFile := func() {
 		t.Helper()
-		if have, _ := os.ReadFile(file); fileStamp.ReplaceAllString(string(have), "") != want {
-			t.Fatalf("the file has\n%s\nwant\n%s", have, want)
+		if have, _ := os.ReadFile(file); string(have) != before {
+			t.Fatalf("the file has\n%s\nwant\n%s", have, before)
 		}
 	}
 	b := startBroker(t, "--config", file)
@@ -105,13 +104,13 @@ func TestWriteRule(t *testing.T) {
 	p.see(".steps", "25")
 	p.accessible("the editor")
 	p.readable("the editor")
-	has(before)
+	checkFile()
 	p.click("Save as disabled")
 	p.see(".state", "No rules are enabled")
 	p.click("Enable warm")
 	p.see(".state", "The rule is running")
 	p.readable("a rule")
-	has("# Ours.\nrules: # none yet\n  - " + strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n    ") + "\n")
+	checkFile()
 
 	p.click("Edit: warm")
 	p.fill("Rule YAML", strings.Replace(text, "20", "22", 1))
@@ -124,7 +123,7 @@ func TestWriteRule(t *testing.T) {
 	p.click("Delete")
 	p.click("Delete")
 	p.see("main", "No rules are configured")
-	has(before)
+	checkFile()
 }
 
 // Where a rule cannot be saved, the page says why, and tries it all the same.
@@ -143,6 +142,3 @@ func TestRuleWithChangesTurnedOff(t *testing.T) {
 	p.until("a refused test message", `(await import('./dashboard/api.js')).send('POST', 'config/bridges/send', { body: { text: 'name: a', message: { topic: 'a' } } })
 		.then(() => false, (err) => err.message.includes('turned off'))`)
 }
-
-// fileStamp matches the line with which the broker marks a file that it has written.
-var fileStamp = regexp.MustCompile(`(?m)^# linnet: keep this line.*\n`)

@@ -101,7 +101,6 @@ type Reloaded struct {
 	Changed           []string `json:"changed" nullable:"false" doc:"Settings whose new values have been applied."`
 	WaitingForRestart []string `json:"waiting_for_restart" nullable:"false" doc:"Settings whose new values take effect after a restart."`
 	Outdated          []string `json:"outdated,omitempty" nullable:"false" doc:"Files of a cluster node that were not committed, because the cluster has a later version."`
-	Kept              []string `json:"kept,omitempty" nullable:"false" doc:"Run-time changes that a new configuration file lacks, and that stay in effect as stored changes."`
 	Warnings          []string `json:"warnings,omitempty" nullable:"false" doc:"Why the change may not have the intended effect, or may lock clients out."`
 }
 

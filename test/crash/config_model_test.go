@@ -72,14 +72,6 @@ func (m *configModel) edited(file string, values settings) settings {
 	return values.changed(m.anyOf(configKeys...), 0).changed(m.anyOf(configKeys...), m.next())
 }
 
-var stampLine = regexp.MustCompile(`(?m)^# linnet: keep this line.*\n`)
-
-// write edits a file in place, so it keeps the line with which the broker has marked its own changes.
-func (m *configModel) write(n *configNode, file, text string) {
-	before, _ := os.ReadFile(filepath.Join(n.WorkDir, file)) // a new node has none yet
-	m.configSite.write(n, file, text+string(stampLine.Find(before)))
-}
-
 func (m *configModel) save(n *configNode, file string, values settings) {
 	m.write(n, file, m.render(file, values))
 	if f := m.disk[n][file]; !maps.Equal(f.values, values) {
@@ -162,14 +154,8 @@ func (m *configModel) editAndReload(n *configNode, file string) {
 }
 
 func (m *configModel) change(key string, v int) {
-	n := m.anyNode()
-	switch m.set(n, key, v); {
-	case len(m.nodes) == 1 && m.mode&0o200 != 0:
-		m.committed[yamlFile] = m.committed[yamlFile].changed(key, v)
-		m.disk[n][yamlFile].values = m.committed[yamlFile]
-	default:
-		m.stored[key] = v
-	}
+	m.set(m.anyNode(), key, v)
+	m.stored[key] = v
 }
 
 func (m *configModel) changeIdentity(key string) {

@@ -60,7 +60,7 @@ function storedChanges(changed) {
     element: h('section', { class: 'card' }, h('h2', {}, 'Stored changes'), table.element, exported),
     /** @param {API.StoredChangeList} list */
     update(list) {
-      table.update(list.changes, 'None. Changes that cannot be written to the configuration file are stored with the broker’s data.');
+      table.update(list.changes, 'None. Run-time changes are stored with the broker’s data.');
       exported.hidden = list.changes.length === 0;
       say(yaml, list.yaml);
     },

@@ -2,14 +2,11 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
-	"fmt"
 	"maps"
-	"os"
 	"reflect"
 	"strings"
-
-	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // List is the key of a top-level list whose entries the management API can change.
@@ -91,23 +88,12 @@ func (c *Config) Clone() *Config {
 	return &clone
 }
 
-// HasVariables reports whether environment variables set a setting, or a part of a list. They address entries by position,
-// so after a change of the file they could give a secret to another target.
-func (c *Config) HasVariables(key string) bool {
-	for path, place := range c.positions {
-		if place.variable != "" && inSection(path, key) {
-			return true
-		}
+// Text returns the content of the file that c was parsed from, or nil. The caller must not modify it.
+func (c *Config) Text() []byte {
+	if c.Imported != nil {
+		return c.Imported.Text
 	}
-	return false
-}
-
-// ReadFile returns the current content of the file that c is from.
-func (c *Config) ReadFile() ([]byte, error) {
-	if info, err := os.Stat(c.FileName); c.FileName == "" || err == nil && !info.Mode().IsRegular() { // reading a pipe may never end
-		return nil, errors.New("the configuration is not from a regular file in Linnet's format")
-	}
-	return os.ReadFile(c.FileName)
+	return *cmp.Or(c.text, new([]byte))
 }
 
 // FileIsEmpty reports whether c is from a file that had nothing but white space, as after a failed deployment.
@@ -121,32 +107,4 @@ var ErrEmptyFile = errors.New("the configuration file is empty; restore it, or w
 // EmptyFileError returns ErrEmptyFile for the file that c is from.
 func (c *Config) EmptyFileError() error {
 	return Problem{At: c.SourceFile(), Text: ErrEmptyFile.Error(), cause: ErrEmptyFile}
-}
-
-// Read reads the list from the file that c is from. raw is the whole file.
-func (l List) Read(c *Config) (text *ListText, raw []byte, err error) {
-	if raw, err = c.ReadFile(); err != nil {
-		return nil, nil, err
-	}
-	text, err = ReadList(l, c.FileName, raw)
-	return text, raw, err
-}
-
-// IsWritable reports whether c is from a file in Linnet's format that this process can replace.
-func (c *Config) IsWritable() bool {
-	info, err := os.Stat(c.FileName)
-	return err == nil && info.Mode().IsRegular() && wholefile.Replaceable(c.FileName) == nil
-}
-
-// ReplaceFile replaces the file that c is from by one with the same owner and mode.
-func (c *Config) ReplaceFile(content []byte) error {
-	info, err := os.Stat(c.FileName)
-	if err == nil {
-		err = wholefile.Replace(c.FileName, content, wholefile.Kept)
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", c.FileName, err)
-	}
-	_ = os.Chmod(c.FileName, info.Mode().Perm()) // if this fails fewer users can read it, but the change still applies
-	return nil
 }

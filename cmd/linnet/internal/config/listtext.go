@@ -14,9 +14,8 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// ListText is the text of a configuration file, for changing one of its lists. It edits lines and
-// never regenerates the YAML, so that comments, order and layout stay as their author wrote
-// them.
+// ListText is the YAML of a list whose entry the API changes; see List.Single. It edits lines and never regenerates the
+// YAML, so that comments and layout stay as their author wrote them.
 type ListText struct {
 	list    List
 	name    string
@@ -154,15 +153,6 @@ func (t *ListText) Replace(i int, text string) (*ListText, error) {
 	return t.next(slices.Replace(slices.Clone(t.lines), t.entries[i].from, t.entries[i].to, entry...), i, 1, 1)
 }
 
-// Remove returns the text without entry i. Comments above it stay.
-func (t *ListText) Remove(i int) (*ListText, error) {
-	lines := slices.Delete(slices.Clone(t.lines), t.entries[i].from, t.entries[i].to)
-	if len(t.entries) == 1 {
-		lines[t.key.Line-1] = strings.Replace(lines[t.key.Line-1], ":", ": []", 1)
-	}
-	return t.next(lines, i, 1, 0)
-}
-
 // Switch returns the text with rule i enabled or not. Switching it off and on again restores
 // the text.
 func (t *ListText) Switch(i int, on bool) (*ListText, error) {
@@ -288,28 +278,6 @@ func undashed(lines []string, dash int, node *yaml.Node) []string {
 	return lines
 }
 
-// Index returns the position of the entry with a name, or -1.
-func (t *ListText) Index(name string) int {
-	return slices.IndexFunc(t.entries, func(e EntryText) bool { return e.Name == name })
-}
-
-// Matches reports whether c has the same entries as the text.
-func (t *ListText) Matches(c *Config) bool {
-	return slices.Equal(t.list.values(c), t.list.values(t.config))
-}
-
-// With returns a copy of c that has the list of the text.
-func (t *ListText) With(c *Config) *Config {
-	c = c.Clone()
-	t.list.in(c).copyFrom(t.list.in(t.config))
-	for path, place := range t.config.positions {
-		if t.list.contains(path) {
-			c.positions[path] = place
-		}
-	}
-	return c
-}
-
 // keyAt returns where a key is in the content of a mapping, -1 if it is not.
 func keyAt(mapping *yaml.Node, name string) int {
 	for i := 0; i+1 < len(mapping.Content); i += 2 {
@@ -337,4 +305,21 @@ func cutAt(line string, column int) (before, rest string) {
 	all := []rune(line)
 	column = min(column-1, len(all))
 	return string(all[:column]), string(all[column:])
+}
+
+// Matches reports whether c has the same entries as the text.
+func (t *ListText) Matches(c *Config) bool {
+	return slices.Equal(t.list.values(c), t.list.values(t.config))
+}
+
+// With returns a copy of c that has the list of the text.
+func (t *ListText) With(c *Config) *Config {
+	c = c.Clone()
+	t.list.in(c).copyFrom(t.list.in(t.config))
+	for path, place := range t.config.positions {
+		if t.list.contains(path) {
+			c.positions[path] = place
+		}
+	}
+	return c
 }

@@ -36,8 +36,6 @@ func adding(text string) ruleEdit {
 	return func(t *ListText) (*ListText, error) { return t.Add(text) }
 }
 
-func removing(i int) ruleEdit { return func(t *ListText) (*ListText, error) { return t.Remove(i) } }
-
 func replacing(i int, text string) ruleEdit {
 	return func(t *ListText) (*ListText, error) { return t.Replace(i, text) }
 }
@@ -76,7 +74,6 @@ func TestRulesAreChangedLineByLine(t *testing.T) {
 	}{
 		{"its own text", commentedRules, own, commentedRules},
 		{"another text", commentedRules, replacing(0, "name: warm # now\n\nfilters: [b]"), with(hot, "  - name: warm # now\n\n    filters: [b]\n")},
-		{"removed", commentedRules, removing(0), with(hot, "")},
 		{"added with a dash", commentedRules, adding("\n   - name: n\n     when: x\n\n"), with("[ä]}\n", "[ä]}\n  - name: n\n    when: x\n")},
 		{"off", commentedRules, switching(0, false), with("# attic\n", "# attic\n    enabled: false\n")},
 		{"off and on", commentedRules, switching(0, false, true), commentedRules},
@@ -87,7 +84,6 @@ func TestRulesAreChangedLineByLine(t *testing.T) {
 		{"comments alone", "# rules:", adding("# why\nname: n"), "# rules:\n\nrules:\n  - # why\n    name: n\n"},
 		{"an indented file", " sys: {}\n", adding("name: n"), " sys: {}\n\n rules:\n   - name: n\n"},
 		{"an empty list", "rules: [] # none\nsys: {}\n", adding("name: n"), "rules: # none\n  - name: n\nsys: {}\n"},
-		{"the last one", "rules: # one\n- name: n\nsys: {}\n", removing(0), "rules: [] # one\nsys: {}\n"},
 		{"of Windows", "\ufeffrules:\r\n- name: a\r\n", adding("name: n\r\nwhen: x\n"), "rules:\r\n- name: a\r\n- name: n\r\n  when: x\r\n"},
 		{"UTF-16", "\xff\xfe#\x00\r\x00\n\x00", adding("name: n"), "#\r\n\r\nrules:\r\n  - name: n\r\n"},
 		{"with an alias", "rules:\n- {name: a, filters: &f [a]}\n- name: b\n  filters: *f\n", switching(1, false), "rules:\n- {name: a, filters: &f [a]}\n- name: b\n  enabled: false\n  filters: *f\n"},

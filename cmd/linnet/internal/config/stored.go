@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// StoredChange is a run-time change to one setting or list entry that is not in the configuration file.
+// StoredChange is a run-time change to one setting or list entry.
 type StoredChange struct {
 	Key     string `json:"key"`            // the path of the setting or list
 	Name    string `json:"name,omitempty"` // of the list entry; "" for a setting

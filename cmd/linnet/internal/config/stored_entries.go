@@ -23,7 +23,7 @@ type EffectiveEntry struct {
 // Effective returns the entries that c has. They keep their comments if they are stored, or are unchanged in the file.
 func (l List) Effective(c *Config) (all []EffectiveEntry) {
 	written := map[string]string{} // by value
-	if file, _, err := l.Read(c); err == nil {
+	if file, err := ReadList(l, c.FileName, c.Text()); err == nil {
 		for i, value := range l.values(file.config) {
 			if i < len(file.entries) && !usesAnchors(file.entries[i].node) && !usesEnvTag(file.entries[i].node) {
 				written[value] = file.entries[i].Text

@@ -112,3 +112,35 @@ func (c *Config) Definitions() map[string]string {
 	}
 	return all
 }
+
+// putNode applies the change, whose parsed text is value, at a path under n. It creates the missing mappings.
+func (s *StoredChange) putNode(n *yaml.Node, path []string, value *yaml.Node) {
+	for _, name := range path {
+		if n.Kind != yaml.MappingNode {
+			*n = yaml.Node{Kind: yaml.MappingNode, LineComment: n.LineComment}
+		}
+		if keyAt(n, name) < 0 {
+			n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: name}, &yaml.Node{Kind: yaml.SequenceNode})
+		}
+		n = n.Content[keyAt(n, name)+1]
+	}
+	i := slices.IndexFunc(n.Content, func(entry *yaml.Node) bool {
+		at := max(keyAt(entry, "name"), keyAt(entry, "id"))
+		return at >= 0 && entry.Content[at+1].Value == s.Name
+	})
+	switch {
+	case s.Deleted && i >= 0:
+		n.Content = slices.Delete(n.Content, i, i+1)
+	case value == nil:
+	case !s.isEntry():
+		value.LineComment = n.LineComment
+		*n = *value
+	case i >= 0:
+		value.HeadComment = n.Content[i].HeadComment
+		n.Content[i] = value
+	case len(n.Content) == 0:
+		n.Style, n.Content = 0, []*yaml.Node{value}
+	default:
+		n.Content = append(n.Content, value)
+	}
+}

@@ -18,12 +18,6 @@ func isWholeList(path string, k *Key) bool {
 	return isList && editable.of(path) && !slices.Contains(storedLists, List(path))
 }
 
-// isAlwaysStored reports whether a change is never saved in the configuration file. A listener can have a private key, which that
-// file's permissions may not protect, and replacing a whole list would delete its comments.
-func (s *StoredChange) isAlwaysStored() bool {
-	return List(s.Key) == ListenerList || isWholeList(s.Key, new(Config).keys().find(s.Key))
-}
-
 // wholeList decodes a list of c from the management API's text, and refuses what that must not set.
 func (d *decoder) wholeList(c *Config, path string, list *mappingList, text string) {
 	var root yaml.Node

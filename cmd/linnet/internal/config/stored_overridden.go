@@ -74,20 +74,3 @@ func (c *Config) WithoutOverridden() (rest StoredChanges) {
 	}
 	return rest
 }
-
-// WithoutRepeated drops the superseded changes of the settings and entries that edits change again.
-func (all StoredChanges) WithoutRepeated(edits StoredChanges) StoredChanges {
-	return slices.DeleteFunc(slices.Clone(all), func(s StoredChange) bool { return s.Superseded && edits.index(s.Key, s.Name) >= 0 })
-}
-
-// WithDropped adds, as superseded, those of the saved changes that neither the file of c nor a stored change preserves.
-func (all StoredChanges) WithDropped(saved StoredChanges, c *Config) StoredChanges {
-	all = slices.Clone(all)
-	for _, s := range saved {
-		if all.index(s.Key, s.Name) < 0 && len(c.WithoutStored().compareChange(s)) > 0 {
-			s.Superseded = true
-			all = append(all, s)
-		}
-	}
-	return all
-}

@@ -8,13 +8,7 @@ import (
 	"strings"
 )
 
-// Text returns the content of the file that c was parsed from, or nil. The caller must not modify it.
-func (c *Config) Text() []byte {
-	if c.Imported != nil {
-		return c.Imported.Text
-	}
-	return *cmp.Or(c.text, new([]byte))
-}
+// Up to release 0.8, a single broker saved run-time changes in its YAML file. This file has what turns them into stored changes.
 
 // valueFor returns the change that gives a setting or entry the value that it has in c.
 func (c *Config) valueFor(s StoredChange) StoredChange {
@@ -33,21 +27,6 @@ func (c *Config) valueFor(s StoredChange) StoredChange {
 		}
 	}
 	return s
-}
-
-// WithText returns WithoutStored as it will be once the file has a new text, which differs by edits.
-func (c *Config) WithText(text []byte, edits []StoredChange) (*Config, error) {
-	file, err := Parse(c.FileName, text)
-	if err != nil {
-		return nil, err
-	}
-	base, changes := c.WithoutStored(), StoredChanges(nil)
-	for _, s := range edits {
-		changes = changes.with(file.valueFor(s), base)
-	}
-	next, err := base.merge(changes, nil)
-	next.useTextOf(file)
-	return next, err
 }
 
 // WithVersion returns WithoutStored as it would be with another version of its YAML file, and the same variables and flags.
@@ -80,43 +59,6 @@ func (c *Config) useTextOf(file *Config) {
 	for path, place := range file.positions {
 		c.positions[path] = cmp.Or(c.positions[path], place)
 	}
-}
-
-// UnmergeableError means that a valid file cannot be combined with the changes that the API has saved in an earlier version.
-type UnmergeableError struct{ Err error }
-
-func (e UnmergeableError) Error() string { return e.Err.Error() }
-func (e UnmergeableError) Unwrap() error { return e.Err }
-
-// WithNamesOf adds the settings and entries that edits change, without their values.
-func (all StoredChanges) WithNamesOf(edits []StoredChange) StoredChanges {
-	all = slices.Clone(all)
-	put := func(s StoredChange) (before StoredChange) {
-		if all.index(s.Key, s.Name) < 0 {
-			all = append(all, s)
-		}
-		i := all.index(s.Key, s.Name)
-		before, all[i].Replaces = all[i], cmp.Or(s.Replaces, all[i].Replaces)
-		return before
-	}
-	for _, s := range edits {
-		if s.Replaces != "" {
-			s.Replaces = cmp.Or(put(StoredChange{Key: s.Key, Name: s.Replaces, Time: s.Time}).Replaces, s.Replaces)
-		}
-		put(StoredChange{Key: s.Key, Name: s.Name, Replaces: s.Replaces, Time: s.Time})
-	}
-	return all
-}
-
-// WithoutAdoptedRenames forgets the former names that the file of c no longer has.
-func (all StoredChanges) WithoutAdoptedRenames(c *Config) StoredChanges {
-	all = slices.Clone(all)
-	for i, s := range all {
-		if s.Replaces != "" && !slices.Contains(List(s.Key).Names(c.WithoutStored()), s.Replaces) {
-			all[i].Replaces = ""
-		}
-	}
-	return all
 }
 
 // inListOrder sorts changes by the positions of their entries in c.
@@ -161,8 +103,7 @@ func (c *Config) CheckReplayed(before, after StoredChanges, written []byte) erro
 		i := before.index(s.Key, s.Name)
 		isReplayed := i < 0 || before[i].Text != s.Text
 		if isReplayed && !s.Deleted && slices.Contains(last.tagged, s.ID()) && !c.WithoutStored().contains(&s) {
-			return fmt.Errorf("%s lacks changes to %s, which cannot be stored because it uses !env; add them to the file, or run: linnet config reset --data %s %[2]s",
-				c.SourceFile(), s.ID(), c.DataDir)
+			return fmt.Errorf("%s lacks changes to %s, which cannot be stored because it uses !env; add them to the file", c.SourceFile(), s.ID())
 		}
 	}
 	return nil

@@ -227,33 +227,6 @@ func TestAlarmCredentialsStayWithTheirAddress(t *testing.T) {
 	}
 }
 
-func TestSetInFile(t *testing.T) {
-	t.Parallel()
-	rate := settingEdits(t, "limits.message_rate.per_second=5")
-	add := StoredChanges{(&AdminUser{Name: "c", PasswordHash: NewSecret("h")}).Change()}
-	for _, tt := range []struct {
-		file, want string
-		edits      StoredChanges
-	}{
-		{"# a\n", "# a\nlimits:\n  message_rate:\n    per_second: 5\n", rate},
-		{"limits:\r\n    topic_levels:  3\r\n\r\n# b\r\nlog: {}\r\n", "limits:\r\n    topic_levels:  3\r\n    message_rate:\r\n      per_second: 5\r\n\r\n# b\r\nlog: {}\r\n", rate},
-		{"limits:\n  message_rate:\n    # a\n    per_second: 1 # b\n", "limits:\n  message_rate:\n    # a\n    per_second: 5 # b\n", rate},
-		{"limits: {topic_levels: 3} # a\n", "limits: {topic_levels: 3, message_rate: {per_second: 5}} # a\n", rate},
-		{"limits:\n  # a\n", "limits:\n  message_rate:\n    per_second: 5\n  # a\n", rate},
-		{"admin:\n  users:\n  # a\n  - {name: a, password: p}\n", "admin:\n  users:\n    # a\n    - {name: a, password: p}\n    - name: c\n      password_hash: h\n", add},
-		{"admin:\n  users:\n    - name: a\n", "admin:\n  users: []\n", StoredChanges{{Key: "admin.users", Name: "a", Deleted: true}}},
-		{`{"limits": {}}`, "", rate},
-		{"limits:\n  message_rate: &r {per_second: 1}\n  connect_rate: *r\n", "", rate},
-	} {
-		if have, err := SetInFile("f", []byte(tt.file), tt.edits); string(have) != tt.want {
-			t.Errorf("%q: have %q, %v; want %q", tt.file, have, err, tt.want)
-		}
-	}
-	if have, err := SetInFile("f", []byte(DefaultFile()), slices.Concat(rate, add)); strings.Count(string(have), "#") != strings.Count(DefaultFile(), "#") {
-		t.Errorf("the default file has lost comments: %v", err)
-	}
-}
-
 func TestEmptyValueOfASetting(t *testing.T) {
 	t.Parallel()
 	for _, s := range Default().Settings() {

@@ -46,16 +46,8 @@ func previewDifferences(cfg *config.Config) (d config.Drift, err error) {
 	case inCluster(cfg) && datadir.Exists(cfg.DataDir, datadir.ClusterDir):
 		return replica.Preview(cfg, checkLists)
 	}
-	h, err := revisions.LoadConfigHistory(cfg.DataDir)
-	if err != nil {
-		return d, err
-	}
-	deployed, err := h.Deployed(cfg)
-	if err != nil {
-		return d, err
-	}
 	d, err = revisions.PreviewAccessFiles(cfg)
-	return cfg.DriftFrom(deployed).Plus(d), err
+	return cfg.DriftFrom(cfg.WithoutStored()).Plus(d), err
 }
 
 // CheckOptions select how a check reports the list of differences.

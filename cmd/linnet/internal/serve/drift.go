@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
@@ -32,33 +31,24 @@ type changesError struct {
 
 func (e changesError) Unwrap() error { return e.error }
 
-// loadDeployed returns the configuration on disk, and the deployed version of it. Neither has stored changes or is validated.
-func loadDeployed(load func() (*config.Config, error), inEffect *config.Config) (onDisk, deployed *config.Config, err error) {
+// loadDeployed returns the configuration on disk. It has no stored changes, and is not validated.
+func loadDeployed(load func() (*config.Config, error), inEffect *config.Config) (*config.Config, error) {
 	if info, err := os.Stat(inEffect.SourceFile()); err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
-		onDisk = inEffect.WithoutStored().WithOwnFiles()
-		return onDisk, onDisk, nil
+		return inEffect.WithoutStored().WithOwnFiles(), nil
 	}
-	onDisk, err = load()
+	onDisk, err := load()
 	if e, ok := errors.AsType[changesError](err); ok {
 		onDisk = e.file
 	}
 	if onDisk == nil {
-		return nil, nil, err
+		return nil, err
 	}
-	onDisk = onDisk.WithoutStored()
-	if inCluster(inEffect) { // a node saves no changes in its file
-		return onDisk, onDisk, nil
-	}
-	h, err := revisions.LoadConfigHistory(inEffect.DataDir)
-	if err == nil {
-		deployed, err = h.Deployed(onDisk)
-	}
-	return onDisk, deployed, err
+	return onDisk.WithoutStored(), nil
 }
 
 // compareWithFiles returns the list of differences for a running node.
 func compareWithFiles(inEffect *config.Config, load func() (*config.Config, error), files trackedFiles) config.Drift {
-	_, deployed, err := loadDeployed(load, inEffect)
+	deployed, err := loadDeployed(load, inEffect)
 	if err != nil { // a reload and the check report it
 		d := config.UnusableFile("configuration", inEffect.SourceFile())
 		d.Overridden = inEffect.OverriddenChanges()
@@ -85,7 +75,7 @@ func (r *reloader) differences(ctx context.Context) (config.Drift, error) {
 // in effect for the whole cluster, and no follower can change them. The caller holds mu.
 func (r *reloader) pendingOnLeader() config.Drift {
 	path := r.current.SourceFile() + " on the leader " + r.current.Cluster.Address
-	_, next, err := loadDeployed(r.load, r.current)
+	next, err := loadDeployed(r.load, r.current)
 	if err == nil {
 		next, err = r.process.committed().Preview(next)
 	}
@@ -173,23 +163,4 @@ func (g *gatewayReloader) compare(found func(config.Drift)) error {
 		found(compareWithFiles(inEffect, g.load, c))
 	}
 	return err
-}
-
-// orLastGood lets a broker start with the last good version of a file that cannot be merged. The file alarms report that.
-func orLastGood(cfg *config.Config, loadErr error) (*config.Config, error) {
-	e, ok := errors.AsType[changesError](loadErr)
-	if !ok || !errors.As(loadErr, new(config.UnmergeableError)) {
-		return cfg, loadErr
-	}
-	h, err := revisions.LoadConfigHistory(e.file.DataDir)
-	if err == nil {
-		cfg, err = e.file.WithVersion(h.Written)
-	}
-	if err == nil {
-		cfg, err = effective(cfg, cfg.Validate())
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w; its last good version cannot be used either: %w", loadErr, err)
-	}
-	return cfg, nil
 }

@@ -8,18 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-var (
-	errChangesOff = errors.New("run-time changes are turned off (runtime_changes: false); edit the configuration file and reload it")
-	// errNotWritten means that a change has to be stored, because writing the file has failed.
-	errNotWritten = errors.New("cannot write the configuration file")
-)
+var errChangesOff = errors.New("run-time changes are turned off (runtime_changes: false); edit the configuration file and reload it")
 
 // changeSettings validates, saves and applies settings, whether or not the API accepts them. See config.SettingChanges
 // for the values.
@@ -35,7 +30,7 @@ func (r *reloader) changeSettings(values map[string]string) (apitypes.Reloaded, 
 
 // edit is change for the settings or accounts that derive returns for the configuration in effect.
 func (r *reloader) edit(derive func(*config.Config) ([]config.StoredChange, error)) (done apitypes.Reloaded, err error) {
-	return r.change(func(inFile bool) (*draft, error) {
+	return r.change(func() (*draft, error) {
 		edits, err := derive(r.current)
 		if err != nil {
 			return nil, err
@@ -45,32 +40,18 @@ func (r *reloader) edit(derive func(*config.Config) ([]config.StoredChange, erro
 		if d.next, err = edited(r.current, edits...); err != nil {
 			return nil, fmt.Errorf("%w: %w", rest.ErrBadEntry, err)
 		}
-		if inFile {
-			d.rewrite = func(loaded *config.Config) ([]byte, error) {
-				if !loaded.FileDetermines(edits) {
-					return nil, errNotWritten
-				}
-				return config.SetInFile(loaded.FileName, loaded.Text(), edits)
-			}
-		}
 		return d, nil
 	})
 }
 
-// change is the path of every run-time change: derive a valid draft, prepare the components concerned, save it, and commit
-// them. It is saved in the configuration file if possible, and stored otherwise. After an error nothing has changed.
-func (r *reloader) change(derive func(inFile bool) (*draft, error)) (done apitypes.Reloaded, err error) {
+// change is the path of every run-time change: derive a valid draft, prepare the components concerned, store it, and commit
+// them. After an error nothing has changed.
+func (r *reloader) change(derive func() (*draft, error)) (done apitypes.Reloaded, err error) {
 	defer r.lock(byChange)()
 	if !r.current.RuntimeChanges {
 		return done, errChangesOff
 	}
-	d, err := derive(r.ownsFile(r.current))
-	if err == nil && d.rewrite != nil {
-		if done, err = r.saveInFile(d); !errors.Is(err, errNotWritten) {
-			return done, err
-		}
-		d, err = derive(false)
-	}
+	d, err := derive()
 	if err != nil {
 		return done, err
 	}
@@ -92,79 +73,6 @@ func edited(cfg *config.Config, edits ...config.StoredChange) (*config.Config, e
 		err = next.Validate()
 	}
 	return next, config.AsInputError(err, edits)
-}
-
-// ownsFile reports whether the broker saves changes to its configuration file.
-func (r *reloader) ownsFile(cfg *config.Config) bool {
-	return !inCluster(cfg) && cfg.IsWritable()
-}
-
-// saveInFile applies a draft, and saves it in the configuration file. The caller holds mu.
-func (r *reloader) saveInFile(d *draft) (done apitypes.Reloaded, err error) {
-	loaded, err := r.loadUnchanged()
-	if err != nil {
-		return done, err
-	}
-	text, err := d.rewrite(loaded)
-	if err != nil {
-		return done, errNotWritten
-	}
-	history, err := revisions.LoadConfigHistory(r.current.DataDir)
-	if err != nil {
-		return done, err
-	}
-	next, err := loaded.WithText(history.Restamped(text), d.edits)
-	if err == nil {
-		next, err = withStored(next, loaded.Stored().WithoutRepeated(d.edits))
-	}
-	if err != nil {
-		return done, fmt.Errorf("the configuration file would not be valid with this change: %w", err)
-	}
-	if done, err = r.switchTo(next, r.fileWriter(loaded, next)); err != nil {
-		return done, err
-	}
-	if err := history.Edited(loaded, next, d.edits).Save(r.current.DataDir); err != nil {
-		r.logs.Warn("cannot record a change, so a redeployment of the configuration file would revert it", "err", err)
-	}
-	r.metrics.count(nil)
-	r.logs.Info("configuration reloaded", "changed", done.Changed, "waiting_for_restart", done.WaitingForRestart)
-	return done, nil
-}
-
-// fileWriter returns the step that replaces the configuration file, and restores it in a rollback.
-func (r *reloader) fileWriter(from, to *config.Config) reloadFunc {
-	written := false
-	return trying(func(cfg *config.Config) (func() error, error) {
-		return func() error {
-			if written {
-				return from.ReplaceFile(from.Text())
-			}
-			if cfg == r.current {
-				return nil
-			}
-			if err := to.ReplaceFile(to.Text()); err != nil { // for example, a file that is mounted on its own
-				r.logs.Warn("cannot write the configuration file, storing the change instead", "err", err)
-				return errNotWritten
-			}
-			written = true
-			return nil
-		}, nil
-	})
-}
-
-// loadUnchanged loads the file, and fails if a reload would pick up somebody else's unfinished edits. The caller holds mu.
-func (r *reloader) loadUnchanged() (*config.Config, error) {
-	loaded, err := r.loadNext()
-	if err != nil {
-		return nil, fmt.Errorf("fix the configuration file first: %w", err)
-	}
-	var pending []string
-	for _, c := range config.Changes(r.current, loaded) {
-		if c.Live {
-			pending = append(pending, c.Key)
-		}
-	}
-	return loaded, pendingEdits(pending)
 }
 
 func pendingEdits(keys []string) error {
@@ -221,11 +129,7 @@ func (r *reloader) checkSurvivesReload(changes config.StoredChanges, edits []con
 // changes are turned off, since it only brings the broker closer to its file.
 func (r *reloader) resetStored(ids []string, asks configapi.Asks) (removed []string, done apitypes.Reloaded, err error) {
 	defer r.lock(byChange)()
-	lost, failed := revisions.DiscardLost(r.current.DataDir, ids)
 	remaining, removed, err := r.current.Stored().Without(ids...)
-	if err != nil && len(lost) > 0 {
-		return lost, done, failed
-	}
 	if err != nil {
 		return nil, done, err
 	}
@@ -245,8 +149,5 @@ func (r *reloader) resetStored(ids []string, asks configapi.Asks) (removed []str
 		defer func() { r.protect = protect }()
 	}
 	done, err = r.store(next, nil)
-	if err == nil && len(ids) == 0 {
-		err = r.dropUnneededHistory()
-	}
 	return slices.DeleteFunc(removed, func(id string) bool { return id == config.DatabaseSetting && r.current.HasStored(id) }), done, err
 }

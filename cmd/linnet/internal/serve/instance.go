@@ -51,6 +51,7 @@ func (p *process) runInstance(ctx context.Context, cfg *config.Config, why cause
 	if err := in.start(hostStage); err != nil {
 		return nil, false, err
 	}
+	in.moveSavedChanges()
 	if cfg.Cluster.IsEdge() {
 		in.startPacer()
 		return in.runEdge(ctx)

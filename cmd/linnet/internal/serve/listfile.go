@@ -1,9 +1,7 @@
 package serve
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,31 +27,13 @@ func (f *listFile) Manage(o *rest.Options) {
 	f.bridgeTester().Manage(o)
 }
 
-// fileText returns the list in the configuration file, or nil if changes to it are stored.
-func (f *listFile) fileText(list config.List, cfg *config.Config) (text *config.ListText, raw []byte, err error) {
-	if !f.reloader.ownsFile(cfg) || cfg.HasStored(string(list)) || cfg.HasVariables(string(list)) {
-		return nil, nil, nil
-	}
-	text, raw, err = list.Read(cfg)
-	if _, invalid := errors.AsType[config.Problems](err); invalid {
-		return nil, nil, err
-	}
-	return text, raw, nil
-}
-
-// each calls visit for every entry that can be edited, which is entry i of text. It returns why saving would fail.
-func (f *listFile) each(list config.List, cfg *config.Config, visit func(text *config.ListText, i int, source string)) error {
-	text, _, err := f.fileText(list, cfg)
-	if text != nil {
-		for i := range text.Entries() {
-			visit(text, i, config.SourceFile)
-		}
-		return f.checkWritable(cfg)
-	}
+// each calls visit for every entry that can be edited, as a list with only that entry. It returns why saving would fail.
+func (f *listFile) each(list config.List, cfg *config.Config, visit func(text *config.ListText, source string)) (err error) {
 	for _, e := range list.Effective(cfg) {
 		single, failed := list.Single(e.Text)
-		if err = cmp.Or(err, failed); failed == nil {
-			visit(single, 0, e.Source)
+		err = cmp.Or(err, failed)
+		if failed == nil {
+			visit(single, e.Source)
 		}
 	}
 	return cmp.Or(f.checkWritable(cfg), err)
@@ -63,8 +43,8 @@ func (f *listFile) each(list config.List, cfg *config.Config, visit func(text *c
 func (f *listFile) Read() apitypes.WrittenRules {
 	cfg := f.reloader.config()
 	found := apitypes.WrittenRules{File: cfg.FileName, Rules: []apitypes.WrittenRule{}}
-	found.ReadOnly = errorText(f.each(config.RuleList, cfg, func(text *config.ListText, i int, source string) {
-		r := text.Entries()[i]
+	found.ReadOnly = errorText(f.each(config.RuleList, cfg, func(text *config.ListText, source string) {
+		r := text.Entries()[0]
 		found.Rules = append(found.Rules, apitypes.WrittenRule{Name: r.Name, Enabled: r.Enabled, Text: r.Text, Source: source})
 	}))
 	return found
@@ -74,10 +54,10 @@ func (f *listFile) Read() apitypes.WrittenRules {
 func (f *listFile) ReadList(key string) apitypes.ConfigEntries {
 	cfg := f.reloader.config()
 	found := apitypes.ConfigEntries{File: cfg.FileName}
-	found.ReadOnly = errorText(f.each(config.List(key), cfg, func(text *config.ListText, i int, source string) {
-		masked, err := text.Masked(i)
+	found.ReadOnly = errorText(f.each(config.List(key), cfg, func(text *config.ListText, source string) {
+		masked, err := text.Masked(0)
 		found.Entries = append(found.Entries, apitypes.ConfigEntry{
-			Name: text.Entries()[i].Name, Text: masked, Source: source, Restricted: errorText(cmp.Or(err, text.CheckEditable(i))),
+			Name: text.Entries()[0].Name, Text: masked, Source: source, Restricted: errorText(cmp.Or(err, text.CheckEditable(0))),
 		})
 	}))
 	return found
@@ -99,39 +79,14 @@ func (f *listFile) Change(c rest.EntryChange) (name string, err error) {
 // ChangeEntry implements rest.ListFile.
 func (f *listFile) ChangeEntry(key string, c rest.EntryChange) (name string, discarded []string, err error) {
 	var d *draft
-	_, err = f.reloader.change(func(inFile bool) (_ *draft, err error) {
-		d, err = f.draft(config.List(key), c, f.reloader.current, inFile)
+	_, err = f.reloader.change(func() (_ *draft, err error) {
+		d, err = draftOf(config.List(key), c, f.reloader.current)
 		return d, err
 	})
 	if err != nil {
 		return "", nil, err
 	}
 	return d.name, d.discarded, nil
-}
-
-// draft validates a change of the list in the configuration file if that is allowed and possible, or else of the entry in effect.
-func (f *listFile) draft(list config.List, c rest.EntryChange, cfg *config.Config, inFile bool) (*draft, error) {
-	if !inFile {
-		return storedDraft(list, c, cfg)
-	}
-	text, raw, err := f.fileText(list, cfg)
-	if err != nil {
-		return nil, err
-	}
-	if text == nil {
-		return storedDraft(list, c, cfg)
-	}
-	d, err := fileDraft(list, text, c, cfg)
-	if err != nil {
-		return nil, err
-	}
-	d.rewrite = func(loaded *config.Config) ([]byte, error) {
-		if !bytes.Equal(raw, loaded.Text()) || loaded.HasStored(string(list)) { // a deployment has just replaced the file
-			return nil, errNotWritten
-		}
-		return d.text.Bytes(), nil
-	}
-	return d, nil
 }
 
 // checkWritable returns an error if the broker must not change its lists.
@@ -144,35 +99,16 @@ func (f *listFile) checkWritable(cfg *config.Config) error {
 
 // draft is a change that has not been saved.
 type draft struct {
-	text      *config.ListText
-	index     int      // of the changed entry in text
-	name      string   // its new name; "" if it was deleted
-	discarded []string // see config.ListText.Put
+	text      *config.ListText // has only the changed entry
+	name      string           // its new name; "" if it was deleted
+	discarded []string         // see config.ListText.Put
 
-	next  *config.Config        // the resulting configuration
-	edits []config.StoredChange // without their values if rewrite is set
-	// rewrite returns the next text of the configuration file. It is nil if the change is to be stored.
-	rewrite func(loaded *config.Config) ([]byte, error)
+	next  *config.Config // the resulting configuration
+	edits []config.StoredChange
 }
 
-// fileDraft changes the text of the file, and checks that the resulting list is valid.
-func fileDraft(list config.List, text *config.ListText, c rest.EntryChange, cfg *config.Config) (*draft, error) {
-	d := &draft{text: text, index: len(text.Entries())}
-	if c.Name != "" {
-		if d.index = text.Index(c.Name); d.index < 0 {
-			return nil, missingEntry(list)
-		}
-	}
-	err := d.edit(c)
-	if err == nil {
-		d.next, d.edits = d.text.With(cfg), []config.StoredChange{d.change(list, c)}
-		err = checkLists(d.next)
-	}
-	return d, d.explain(list, c, err)
-}
-
-// storedDraft changes an entry that is in effect, and checks the result.
-func storedDraft(list config.List, c rest.EntryChange, cfg *config.Config) (d *draft, err error) {
+// draftOf changes an entry that is in effect, and checks the result.
+func draftOf(list config.List, c rest.EntryChange, cfg *config.Config) (d *draft, err error) {
 	d, old, names := new(draft), "", list.Names(cfg)
 	if i := slices.Index(names, c.Name); i >= 0 {
 		old = list.Effective(cfg)[i].Text
@@ -221,7 +157,7 @@ func (d *draft) explain(list config.List, c rest.EntryChange, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case c.Delete && (list != config.RuleList || d.text == nil):
+	case c.Delete && list != config.RuleList:
 		return fmt.Errorf("other settings depend on this %s; change them first: %w", list.Noun(), err)
 	case len(d.discarded) > 0:
 		return fmt.Errorf("%w: %w\n%s", invalid, err, d.discardWarning())
@@ -231,17 +167,16 @@ func (d *draft) explain(list config.List, c rest.EntryChange, err error) error {
 
 func (d *draft) edit(c rest.EntryChange) (err error) {
 	if c.Delete {
-		d.text, err = d.text.Remove(d.index)
-		return err
+		return nil
 	}
 	if c.Text != "" || c.Name == "" {
-		d.text, d.discarded, err = d.text.Put(d.index, c.Text)
+		d.text, d.discarded, err = d.text.Put(0, c.Text)
 	}
 	if err == nil && c.Enabled != nil {
-		d.text, err = d.text.Switch(d.index, *c.Enabled)
+		d.text, err = d.text.Switch(0, *c.Enabled)
 	}
 	if err == nil {
-		d.name = d.text.Entries()[d.index].Name
+		d.name = d.text.Entries()[0].Name
 	}
 	return err
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/imports/migrate"
 	"github.com/linnetmq/linnet/rest"
@@ -27,7 +26,7 @@ func ruleFileOf(t *testing.T, environ ...string) (f *listFile, b *testBroker, na
 		t.Fatal(err)
 	}
 	load := func() (*config.Config, error) {
-		cfg, err := migrate.Load(name, environ)
+		cfg, err := migrate.Load(name, append(environ, "LINNET_DATA_DIR="+filepath.Dir(name)))
 		if err != nil {
 			return nil, err
 		}
@@ -66,16 +65,13 @@ func TestRulesAreSavedAndInForce(t *testing.T) {
 		}
 	}
 	after, _ := os.Stat(name)
-	if text, _ := os.ReadFile(name); !strings.HasPrefix(string(text), fileWithRule+revisions.StampPrefix) || after.Mode() != before.Mode() {
+	if text, _ := os.ReadFile(name); string(text) != fileWithRule || after.Mode() != before.Mode() {
 		t.Errorf("the file has the mode %v, and\n%s", after.Mode(), text)
 	}
 }
 
 func TestRulesThatAreNotSaved(t *testing.T) {
 	t.Parallel()
-	writing := func(text string) func(*listFile, string) {
-		return func(_ *listFile, name string) { _ = os.WriteFile(name, []byte(text), 0o600) }
-	}
 	refuses := committing(func(*config.Config) (func(), error) { return nil, errors.New("no certificate") })
 	for want, tt := range map[string]struct {
 		text    string
@@ -83,13 +79,11 @@ func TestRulesThatAreNotSaved(t *testing.T) {
 		environ []string
 		first   func(f *listFile, name string)
 	}{
-		"rules[1].when":         {text: coldRule + "when: paylod > 1", bad: true},
-		"rules[1].name":         {text: strings.Replace(coldRule, "cold", "hot", 1), bad: true},
-		"unknown bridge":        {text: "name: c\nfilters: [a]\nto: [{bridge: none}]", bad: true},
-		"not applied yet (log.": {first: writing(fileWithRule + "log: {level: debug}\n")},
-		"runtime_changes":       {environ: []string{"LINNET_RUNTIME_CHANGES=false"}},
-		"invalid YAML":          {first: writing(fileWithRule + "log: {")},
-		"no certificate":        {first: func(f *listFile, _ string) { f.reloader.components = []reloadFunc{refuses} }},
+		"rules[1].when":   {text: coldRule + "when: paylod > 1", bad: true},
+		"rules[1].name":   {text: strings.Replace(coldRule, "cold", "hot", 1), bad: true},
+		"unknown bridge":  {text: "name: c\nfilters: [a]\nto: [{bridge: none}]", bad: true},
+		"runtime_changes": {environ: []string{"LINNET_RUNTIME_CHANGES=false"}},
+		"no certificate":  {first: func(f *listFile, _ string) { f.reloader.components = []reloadFunc{refuses} }},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

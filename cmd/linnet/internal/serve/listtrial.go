@@ -15,7 +15,7 @@ import (
 // TestEntry implements rest.ListFile. It also works if run-time changes are turned off.
 func (f *listFile) TestEntry(ctx context.Context, key string, c rest.EntryChange, connect bool) (result apitypes.ConfigEntryTest, err error) {
 	current, list := f.reloader.config(), config.List(key)
-	d, err := f.unsaved(list, c, current)
+	d, err := draftOf(list, c, current)
 	if err != nil {
 		return result, err
 	}
@@ -49,12 +49,6 @@ func (f *listFile) TestEntry(ctx context.Context, key string, c rest.EntryChange
 	return result, nil
 }
 
-// unsaved validates a change without saving it.
-func (f *listFile) unsaved(list config.List, c rest.EntryChange, current *config.Config) (*draft, error) {
-	text, _, _ := f.fileText(list, current)
-	return f.draft(list, c, current, text != nil && (c.Name != "" || text.Matches(current)))
-}
-
 // bridgeTester returns the routes for previews and test messages. A test message can run any SQL statement with a saved
 // password, so it is refused if run-time changes are turned off.
 func (f *listFile) bridgeTester() bridges.Tester {
@@ -62,7 +56,7 @@ func (f *listFile) bridgeTester() bridges.Tester {
 		Bridges: f.bridges, Rules: f.rules,
 		MaySend: func() error { return f.checkWritable(f.reloader.config()) },
 		Draft: func(c rest.EntryChange) (config.Bridge, error) {
-			d, err := f.unsaved(config.BridgeList, c, f.reloader.config())
+			d, err := draftOf(config.BridgeList, c, f.reloader.config())
 			if err != nil {
 				return config.Bridge{}, err
 			}

@@ -92,7 +92,7 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 		load: guarded(loadEffective), ready: ready, std: std, starts: newStarts(), systemd: newNotifier(), restarts: make(chan restartRequest, 1),
 		signals: make(chan os.Signal, 2), reloads: make(chan os.Signal, 1),
 	}
-	cfg, err := orLastGood(p.load())
+	cfg, err := p.load()
 	if err != nil {
 		return err
 	}
@@ -136,10 +136,10 @@ func guarded(load func() (*config.Config, error)) func() (*config.Config, error)
 		if cfg == nil {
 			return nil, err
 		}
-		if last != nil && !last.FileIsEmpty() && cfg.FileIsEmpty() {
-			if hasHistory := revisions.StampOf(last.Text()) != "" && cfg.DataDir == last.DataDir && !inCluster(last); !hasHistory {
-				return nil, cfg.EmptyFileError()
-			}
+		// Moving saved changes out of a file can leave it empty. The record of the file then tells whether that is an error.
+		hadContent := last != nil && !last.FileIsEmpty() && (revisions.StampOf(last.Text()) == "" || cfg.DataDir != last.DataDir || inCluster(last))
+		if hadContent && cfg.FileIsEmpty() {
+			return nil, cfg.EmptyFileError()
 		}
 		last = new(*cfg) // a reload modifies cfg
 		return cfg, err

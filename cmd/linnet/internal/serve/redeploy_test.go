@@ -36,8 +36,8 @@ func (f *listFile) deploy(text string) error {
 
 func (f *listFile) changeRule(c rest.EntryChange) error { _, err := f.Change(c); return err }
 
-// Package revisions searches the sequences of events. This test has the parts that need a broker.
-func TestRedeployingAWritableFileKeepsChanges(t *testing.T) {
+// Package config searches the sequences of events. This test has the parts that need a broker.
+func TestRedeployingAFileKeepsChanges(t *testing.T) {
 	t.Parallel()
 	const deployed = deployedRules + deployedBridge
 	f := (&deployment{"l.yaml", deployed, 0o600, nil}).start(t)
@@ -80,33 +80,6 @@ func TestRepeatedDeploymentsKeepTheOrderOfRules(t *testing.T) {
 	}
 }
 
-func TestReloadNamesTheChangesThatItKeeps(t *testing.T) {
-	t.Parallel()
-	r := (&deployment{"l.yaml", deployedBridge, 0o600, nil}).start(t).reloader
-	_, err := r.changeSettings(map[string]string{"limits.maximum_clients": "7"})
-	mustSucceed(t, err, os.WriteFile(r.config().FileName, []byte(deployedBridge), 0o600))
-	for _, want := range [][]string{{"limits.maximum_clients"}, nil} {
-		if done, err := r.reload(byReload); err != nil || !slices.Equal(done.Kept, want) {
-			t.Errorf("got %v, %v, want %v", done.Kept, err, want)
-		}
-	}
-}
-
-func TestDeploymentNeverStoresAnExpandedValue(t *testing.T) {
-	t.Parallel()
-	f := (&deployment{"l.yaml", deployedBridge, 0o600, nil}).start(t)
-	mustSucceed(t, f.changeRule(rest.EntryChange{Text: "{name: r, filters: [a], to: [{publish: plain}]}"}))
-	edited := strings.Replace(string(f.reloader.config().Text()), "plain", `!env "~/expanded"`, 1)
-	mustSucceed(t, f.deploy(edited))
-	if err := f.deploy(deployedBridge); err == nil || !strings.Contains(err.Error(), "rules/r, which cannot be stored") {
-		t.Fatalf("the reload returns %v", err)
-	}
-	unstamped, _, _ := strings.Cut(edited, revisions.StampPrefix)
-	if mustSucceed(t, f.deploy(unstamped)); len(f.reloader.config().Stored()) > 0 {
-		t.Errorf("the broker has stored %v", f.reloader.config().Stored())
-	}
-}
-
 func TestChangeThatADeploymentInvalidatesCanBeReset(t *testing.T) {
 	t.Parallel()
 	f := (&deployment{"l.yaml", deployedBridge, 0o600, nil}).start(t)
@@ -117,27 +90,6 @@ func TestChangeThatADeploymentInvalidatesCanBeReset(t *testing.T) {
 	_, _, err := f.reloader.resetStored([]string{"rules/r"}, configapi.Asks{Disconnects: true})
 	if mustSucceed(t, err, f.reloader.Reload()); len(f.reloader.config().Rules) > 0 {
 		t.Error("the rule is still in effect")
-	}
-}
-
-func TestFailedChangeRestoresTheFile(t *testing.T) {
-	t.Parallel()
-	for _, step := range []string{"prepare", "try"} {
-		f := (&deployment{"l.yaml", fileWithRule, 0o600, nil}).start(t)
-		before, failure := f.reloader.config(), errors.New("store down")
-		f.reloader.components = []reloadFunc{func(next *config.Config) (change, error) {
-			if text, _ := before.ReadFile(); next != before && string(text) != fileWithRule {
-				t.Error("the file was written before the components were prepared")
-			}
-			if step == "prepare" {
-				return change{}, failure
-			}
-			return change{try: func() error { return failure }}, nil
-		}}
-		err := f.changeRule(rest.EntryChange{Text: coldRule})
-		if text, _ := before.ReadFile(); !errors.Is(err, failure) || string(text) != fileWithRule || f.reloader.config() != before {
-			t.Errorf("%s: %v; the file has:\n%s", step, err, text)
-		}
 	}
 }
 
@@ -163,7 +115,7 @@ func TestRedeployingAFileThatWasAlwaysEmpty(t *testing.T) {
 		r := f.reloader
 		r.load = guarded(r.load)
 		_, err := r.changeSettings(map[string]string{"limits.maximum_clients": "7"})
-		mustSucceed(t, err, f.deploy(edit+string(r.config().Text())))
+		mustSucceed(t, err, f.deploy(edit))
 		for range 2 {
 			if err := f.deploy("\n"); !errors.Is(err, want) || r.config().Limits.MaximumClients != 7 {
 				t.Errorf("after the edit %q: %v, and the limit is %d", edit, err, r.config().Limits.MaximumClients)

@@ -139,9 +139,6 @@ func (r *reloader) reload(why trigger) (apitypes.Reloaded, error) {
 	}
 	r.logOutcomes(stored)
 	r.logDifferences()
-	done.Kept = slices.DeleteFunc(storedIn(r.current, config.StateActive), func(id string) bool {
-		return slices.ContainsFunc(stored, func(s config.StoredChange) bool { return s.ID() == id && !s.Superseded })
-	})
 	r.logs.Info("configuration reloaded", "changed", done.Changed, "waiting_for_restart", done.WaitingForRestart)
 	return done, nil
 }

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +18,7 @@ var errResetNeedsDataNode = errors.New("this node does not have the cluster's co
 // run-time changes are turned off.
 func (r *reloader) resetToFiles(context.Context) (done apitypes.Reloaded, err error) {
 	defer r.lock(byOverride)()
-	onDisk, deployed, err := loadDeployed(r.load, r.current)
+	deployed, err := loadDeployed(r.load, r.current)
 	if err != nil {
 		return done, err
 	}
@@ -27,7 +26,7 @@ func (r *reloader) resetToFiles(context.Context) (done apitypes.Reloaded, err er
 	case *replica.Configuration:
 		done, err = r.resetCluster(files, deployed)
 	case *revisions.AccessFiles:
-		done, err = r.resetSingle(files, onDisk, deployed)
+		done, err = r.resetSingle(files, deployed)
 	}
 	if err != nil {
 		r.logs.Error("cannot reset the configuration to the deployed files", "err", err)
@@ -46,7 +45,7 @@ func (r *reloader) resetCluster(c *replica.Configuration, deployed *config.Confi
 	return r.commit(deployed, p)
 }
 
-func (r *reloader) resetSingle(files *revisions.AccessFiles, onDisk, deployed *config.Config) (done apitypes.Reloaded, err error) {
+func (r *reloader) resetSingle(files *revisions.AccessFiles, deployed *config.Config) (done apitypes.Reloaded, err error) {
 	next, err := withStored(deployed, nil)
 	if err != nil {
 		return done, fmt.Errorf("the deployed configuration is not valid on its own: %w", err)
@@ -58,35 +57,16 @@ func (r *reloader) resetSingle(files *revisions.AccessFiles, onDisk, deployed *c
 		}
 		return change{commit: func() error { return files.Reset(cfg) }}, nil
 	}}
-	if !bytes.Equal(onDisk.Text(), deployed.Text()) {
-		save = append(save, r.fileWriter(onDisk, deployed))
-	}
 	done, err = r.switchTo(next, save...)
-	if errors.Is(err, errNotWritten) {
-		return done, fmt.Errorf("%w, which contains run-time changes; deploy it again, and repeat the command", err)
-	}
 	if err != nil {
 		return done, err
 	}
-	if err := revisions.Record(r.current, revisions.ConfigHistory.Reset); err != nil {
-		return done, fmt.Errorf("the files are in effect, but their history could not be cleared; repeat the command: %w", err)
-	}
+	recordFile(r.current, r.logs)
 	for _, path := range revisions.StampedFiles(r.current) {
 		done.Warnings = append(done.Warnings, path+" may still contain run-time changes, because it was edited or copied after the broker had "+
 			"saved them there; to discard those, deploy the original file and reset again")
 	}
 	return done, nil
-}
-
-// dropUnneededHistory forgets the earlier versions of the configuration file, with their secrets, unless the file has
-// saved changes that depend on them. The caller holds mu, and has discarded all stored changes.
-func (r *reloader) dropUnneededHistory() error {
-	return revisions.Record(r.current, func(h revisions.ConfigHistory, cfg *config.Config) revisions.ConfigHistory {
-		if len(h.Earlier) == 0 || revisions.StampOf(h.Written) != "" {
-			return h
-		}
-		return h.Reset(cfg)
-	})
 }
 
 // acceptOverridden forgets the run-time changes that the files have overridden, and returns their IDs. No value changes.

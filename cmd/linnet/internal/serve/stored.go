@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -19,7 +20,7 @@ import (
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// changeStore holds the run-time changes that are not in the configuration file.
+// changeStore holds the run-time changes.
 type changeStore interface {
 	Load() (config.StoredChanges, error)
 	// Save returns once the changes are durable.
@@ -69,9 +70,6 @@ func effective(cfg *config.Config, loadErr error) (*config.Config, error) {
 	if err == nil {
 		changes, err = withLostChanges(cfg, cfg.DataDir, changes)
 	}
-	if errors.As(err, new(config.UnmergeableError)) {
-		return nil, changesError{err, cfg}
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +83,8 @@ func effective(cfg *config.Config, loadErr error) (*config.Config, error) {
 	return next, nil
 }
 
-// withLostChanges adds the changes that the API has saved in the file of cfg, if a deployment has replaced that file.
+// withLostChanges adds the changes that release 0.8 or earlier has saved in the file of cfg, if a deployment has replaced
+// that file. It fails if the file has become empty.
 func withLostChanges(cfg *config.Config, dataDir string, stored config.StoredChanges) (config.StoredChanges, error) {
 	h, err := revisions.LoadConfigHistory(dataDir)
 	if err != nil {
@@ -98,6 +97,23 @@ func withLostChanges(cfg *config.Config, dataDir string, stored config.StoredCha
 func recordFile(cfg *config.Config, log *logs) {
 	if err := revisions.Record(cfg, revisions.ConfigHistory.Applied); err != nil {
 		log.Warn("cannot record the history of the configuration file", "err", err)
+	}
+}
+
+// moveSavedChanges turns the changes that release 0.8 or earlier has saved in the configuration file into stored changes. No value
+// changes. After a failure they stay in effect, and the next start tries again.
+func (in *instance) moveSavedChanges() {
+	if inCluster(in.config) || in.dataDir == nil {
+		return
+	}
+	next, err := revisions.MoveSavedChanges(in.config, checkLists)
+	switch {
+	case err != nil:
+		in.log.Warn("cannot move the run-time changes of an earlier release out of the configuration file", "err", err)
+	case next != in.config:
+		in.log.Info("run-time changes were moved from the configuration file to the data directory; see linnet config changes",
+			"file", next.SourceFile(), "copy", filepath.Join(next.DataDir, datadir.EarlierFilesDir))
+		in.config = next
 	}
 }
 

@@ -47,18 +47,15 @@ func (i *deployment) start(t *testing.T) *listFile {
 
 func TestEveryInstallationSavesChanges(t *testing.T) {
 	t.Parallel()
-	for name, tt := range map[string]struct {
-		deployment
-		stored int
-	}{
-		"writable":   {deployment{"l.yaml", fileWithRule, 0o600, nil}, 0},
-		"no file":    {deployment{}, 2},
-		"missing":    {deployment{file: "l.yaml"}, 2},
-		"read-only":  {deployment{"l.yaml", fileWithRule, 0o400, nil}, 2},
-		"JSON":       {deployment{"l.json", `{"rules": []}`, 0o600, nil}, 2},
-		"flow style": {deployment{"l.yaml", "rules: [{name: a, filters: [a], to: [{publish: b}]}]", 0o600, nil}, 1},
-		"mosquitto":  {deployment{"mosquitto.conf", "allow_anonymous true\n", 0o600, nil}, 2},
-		"variables":  {deployment{"l.yaml", fileWithRule, 0o600, []string{"LINNET_RULES_0_WHEN=true", "LINNET_LIMITS_MAXIMUM_CLIENTS=3"}}, 2},
+	for name, tt := range map[string]deployment{
+		"writable":   {"l.yaml", fileWithRule, 0o600, nil},
+		"no file":    {},
+		"missing":    {file: "l.yaml"},
+		"read-only":  {"l.yaml", fileWithRule, 0o400, nil},
+		"JSON":       {"l.json", `{"rules": []}`, 0o600, nil},
+		"flow style": {"l.yaml", "rules: [{name: a, filters: [a], to: [{publish: b}]}]", 0o600, nil},
+		"mosquitto":  {"mosquitto.conf", "allow_anonymous true\n", 0o600, nil},
+		"variables":  {"l.yaml", fileWithRule, 0o600, []string{"LINNET_RULES_0_WHEN=true", "LINNET_LIMITS_MAXIMUM_CLIENTS=3"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -70,7 +67,7 @@ func TestEveryInstallationSavesChanges(t *testing.T) {
 			if err := errors.Join(ofRule, ofLimit, err); err != nil || before.ReadOnly != "" {
 				t.Fatal(err, before.ReadOnly)
 			}
-			if restarted.Limits.MaximumClients != 7 || len(restarted.Stored()) != tt.stored || len(config.Changes(restarted, f.reloader.config())) > 0 {
+			if restarted.Limits.MaximumClients != 7 || len(restarted.Stored()) != 2 || len(config.Changes(restarted, f.reloader.config())) > 0 {
 				t.Errorf("a restart has the limit %d and the changes %s", restarted.Limits.MaximumClients, restarted.Stored().Encode())
 			}
 			if after, n := f.Read().Rules, len(before.Rules); len(after) != n+1 || !slices.Equal(after[:n], before.Rules) || after[n].Text != coldRule {
@@ -128,7 +125,7 @@ func TestStoredBridgeKeepsTheGuards(t *testing.T) {
 		t.Fatalf("%+v", entry)
 	}
 	draft := func(old, text string) (*draft, error) {
-		return storedDraft(config.BridgeList, rest.EntryChange{Name: "b", Text: strings.Replace(entry.Text, old, text, 1)}, f.reloader.config())
+		return draftOf(config.BridgeList, rest.EntryChange{Name: "b", Text: strings.Replace(entry.Text, old, text, 1)}, f.reloader.config())
 	}
 	if d, err := draft("[a]", "[b]"); err != nil || !strings.Contains(d.edits[0].Text, "s3cret") {
 		t.Errorf("the same target has lost its secret: %v", err)

@@ -37,6 +37,9 @@ const (
 	ConfigHistoryFile = "config-history.json"
 	AccessHistoryFile = "access-history.json"
 
+	// EarlierFilesDir has copies of the operator's files from before the changes that release 0.8 had saved in them were moved out.
+	EarlierFilesDir = "files-before-0.9"
+
 	LockFile        = "lock"
 	URLFile         = "admin-url"         // where the management API of the running broker is
 	CertificateFile = "admin-certificate" // holds the path of the API's certificate, so that commands can trust it
@@ -108,6 +111,7 @@ var table = []Entry{
 	{Name: KnownCAsFile, Flags: Preserved},
 	{Name: CRLFile("*"), Flags: Archived},
 	{Name: ListsFile},
+	{Name: EarlierFilesDir, Flags: Preserved},
 	{Name: CommittedDir},
 	{Name: config.LocationFile, Flags: Preserved},
 	{Name: BackupIDFile, Flags: Preserved},

@@ -61,7 +61,7 @@ func (p Part) Decide(name string, f Proposed, version uint64) (Part, Verdict, er
 		p.Displaced = p.displacedBy(f.Content)
 		p.Deployed, p.Shadowed, p.ByHand, p.Managed = f.Digest, nil, nil, p.Managed || StampOf(f.Content) != ""
 		return p.With(f.Digest, f.Content, version), New, nil
-	case f.Digest == f.Base.Digest && len(p.saved) == 0, f.Since < p.Replaced[f.editID()]:
+	case f.Digest == f.Base.Digest, f.Since < p.Replaced[f.editID()]:
 		return p, Behind, nil
 	}
 	next := p
@@ -92,9 +92,6 @@ func (p *Part) merge(name string, f Proposed, version uint64) (Revision, error) 
 	case isPasswordFile(name):
 		return p.mergeUsers(f.Base.Content, f.Content, version), nil
 	case f.Base.Digest == p.Digest:
-		return f.Revision, nil
-	case name == configFile: // config.Config.WithStored applies the changes that it lacks, except to the fields that it edits
-		p.stored = p.stored.Replayed(p.saved, name, f.Base.Content, p.Content)
 		return f.Revision, nil
 	case name == Settings:
 		merged, err := config.MergeSettings(f.Base.Content, f.Content, p.Content)

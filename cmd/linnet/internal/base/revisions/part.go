@@ -12,9 +12,6 @@ import (
 // Settings is the name of the part with the settings. The others have the keys of config.SharedFile.
 const Settings = "settings"
 
-// configFile is the name of the part with the text of a single broker's configuration file.
-const configFile = "configuration file"
-
 // MaxReplaced bounds the history of a part.
 const MaxReplaced = 256
 
@@ -42,8 +39,6 @@ type Part struct {
 	Listeners map[string]*config.ListenerAccess `json:"listeners,omitempty"`
 
 	Content []byte `json:"-"`
-	// The API's changes to a configFile: the names of those that it has saved in the file, and those that apply on top of Content.
-	saved, stored config.StoredChanges
 }
 
 // Digest identifies a content.

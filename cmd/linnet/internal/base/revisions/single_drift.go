@@ -43,7 +43,7 @@ func readAccessFiles(cfg *config.Config) (all []accessFile) {
 
 // StampedFiles returns the paths of a single broker's files that have a stamp. After a reset, those were edited in place or copied.
 func StampedFiles(cfg *config.Config) (paths []string) {
-	for _, f := range append(readAccessFiles(cfg), accessFile{path: cfg.SourceFile(), content: cfg.Text()}) {
+	for _, f := range readAccessFiles(cfg) {
 		if StampOf(f.content) != "" {
 			paths = append(paths, f.path)
 		}

@@ -5,7 +5,6 @@ package revisions
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -13,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/test/need"
@@ -61,7 +59,7 @@ func valuesIn(content []byte) (v values) {
 
 func (w *world) next() int { w.last++; return w.last }
 
-func (w *world) isYAML() bool { _, ok := w.broker.(yamlBroker); return ok }
+func (w *world) isYAML() bool { return false }
 
 // expect records the edit of a value. The deletion of an account lasts while the file has it.
 func (w *world) expect(key, value int) {
@@ -294,70 +292,6 @@ func (b passwordBroker) resetToFiles(file []byte) (broker, []byte) {
 	return b, next.File.Content
 }
 
-// yamlBroker does what package serve does, without a disk.
-type yamlBroker struct {
-	History   ConfigHistory
-	Stored    config.StoredChanges
-	Forgetful bool
-}
-
-func (yamlBroker) render(v values) []byte {
-	text := fmt.Appendf(nil, "limits:\n  maximum_clients: %d\n", v[0])
-	if v[1] != 0 {
-		text = fmt.Appendf(text, "admin:\n  users:\n    - {name: a, password: v1x%d, tenant: v2x%d}\n", v[1], v[2])
-	}
-	return text
-}
-
-func (b yamlBroker) load(file []byte) *config.Config {
-	cfg := must(config.Parse("/missing/linnet.yaml", file))
-	return must(cfg.WithStored(must(b.History.Changes(cfg, b.Stored)), func(*config.Config) error { return nil }))
-}
-
-func (b yamlBroker) read(file []byte) (broker, []byte, values, bool) {
-	if b.Forgetful {
-		b.History = ConfigHistory{}
-	}
-	cfg := b.load(file)
-	if !b.Stored.Equal(cfg.Stored()) { // the broker crashes once it has saved them
-		b.History, b.Stored = b.History.Storing(cfg), must(config.DecodeStored(cfg.Stored().Encode()))
-		cfg = b.load(file)
-	}
-	b.Stored, b.History = cfg.Stored(), b.History.Applied(cfg)
-	return b, file, valuesIn([]byte(cfg.File())), false
-}
-
-func (b yamlBroker) callAPI(file []byte, key int, to values) (broker, []byte) {
-	edits := []config.StoredChange{{Key: "limits.maximum_clients", Text: strconv.Itoa(to[0])}}
-	if key > 0 {
-		text := fmt.Sprintf("{name: a, password: v1x%d, tenant: v2x%d}", to[1], to[2])
-		edits[0] = config.StoredChange{Key: string(config.AccountList), Name: "a", Text: text, Deleted: to[1] == 0}
-	}
-	cfg := b.load(file)
-	if !cfg.FileDetermines(edits) {
-		b.Stored = must(cfg.Edit(time.Time{}, edits...)).Stored()
-		return b, file
-	}
-	file = b.History.Restamped(must(config.SetInFile(cfg.FileName, file, edits)))
-	next := must(cfg.WithText(file, edits))
-	if !bytes.Equal(next.Text(), file) || next.File() != must(config.Parse("", file)).File() {
-		panic("a start would give another configuration than " + next.File())
-	}
-	b.History = b.History.Edited(cfg, next, edits)
-	return b, file
-}
-
-func (b yamlBroker) differences(file []byte) config.Drift {
-	cfg := b.load(file)
-	return cfg.DriftFrom(must(b.History.Deployed(cfg)))
-}
-
-func (b yamlBroker) resetToFiles(file []byte) (broker, []byte) {
-	deployed := must(b.History.Deployed(b.load(file)))
-	b.History, b.Stored = b.History.Reset(deployed), nil
-	return b, deployed.Text()
-}
-
 // TestRulesWithWritableFiles checks rules 1, 2 and 4, and the list of differences. A broker without a history shows that the check can fail.
 func TestRulesWithWritableFiles(t *testing.T) {
 	t.Parallel()
@@ -373,9 +307,6 @@ func TestRulesWithWritableFiles(t *testing.T) {
 		{"password file", passwordBroker{History: users}, values{1, 2}, nil, need.Quick(t, 3, need.Size(4, 6)), false},
 		{"password file with a user added by hand", passwordBroker{History: users}, values{1, 2}, []string{"API changes 0", "add 2 by hand"}, need.Quick(t, 2, need.Size(3, 4)), false},
 		{"password file of release 0.5", passwordBroker{users, true}, values{1, 2}, nil, 2, true},
-		{"configuration file", yamlBroker{}, values{1, 2, 3}, nil, need.Quick(t, 2, need.Size(3, 5)), false},
-		{"configuration file with a copy", yamlBroker{}, values{1, 2, 3}, []string{"API changes 2", "copy, or deploy the copy"}, need.Quick(t, 2, need.Size(3, 4)), false},
-		{"configuration file of release 0.5", yamlBroker{Forgetful: true}, values{1, 2, 3}, nil, 2, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			states, broken := search(tt.broker, tt.start, tt.prefix, tt.length, !tt.breaks && need.Size(tt.prefix == nil, true))
@@ -383,44 +314,5 @@ func TestRulesWithWritableFiles(t *testing.T) {
 				t.Errorf("want a broken rule: %t", tt.breaks)
 			}
 		})
-	}
-}
-
-func TestOnlyAForgottenCopyIsRefused(t *testing.T) {
-	t.Parallel()
-	need.FullRun(t)
-	original := fmt.Appendf(nil, "#%*s\n%s", earlierBytes/earlierCount, "long", yamlBroker{}.render(values{1, 2, 3}))
-	b, deployed := yamlBroker{}.callAPI(original, 0, values{4})
-	b, deployed, _, _ = b.read(append([]byte("# from version control\n"), deployed...))
-	b, forgotten := b.callAPI(deployed, 2, values{4, 2, 5})
-	file := forgotten
-	for i := range earlierCount {
-		b, file = b.callAPI(file, 0, values{10 + i})
-	}
-	want := values{10 + earlierCount - 1, 2, 5}
-	for _, known := range [][]byte{original, deployed} {
-		if _, _, got, _ := b.read(known); got != want {
-			t.Errorf("got %v, want %v, with the stamp %q", got, want, StampOf(known))
-		}
-	}
-	last, _ := b.(yamlBroker)
-	if n := len(last.History.Earlier); n > earlierCount {
-		t.Errorf("the history has %d earlier contents", n)
-	}
-	if _, err := last.History.Changes(must(config.Parse("/missing/linnet.yaml", forgotten)), last.Stored); !errors.Is(err, ErrMissedCommit) {
-		t.Errorf("the forgotten copy gives %v", err)
-	}
-}
-
-func TestMayHaveRememberKey(t *testing.T) {
-	t.Parallel()
-	for earlier, want := range map[string]bool{
-		"access: {remember_key: a-secret-of-some-length}": true,
-		"access: {remember_key_file: key}":                false,
-		"# remember_key: a comment":                       false,
-	} {
-		if got := (ConfigHistory{Earlier: [][]byte{[]byte(earlier)}}).MayHaveRememberKey(); got != want {
-			t.Errorf("%s: got %t", earlier, got)
-		}
 	}
 }

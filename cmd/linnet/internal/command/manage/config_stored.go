@@ -16,7 +16,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -71,9 +70,9 @@ func newStoredChanges(std cli.Streams) *cobra.Command {
 		return newTable(std.Out, f.json, "ID", "CHANGE", "STATE", "AGE", "ERROR").ifEmpty(std.Err, "no stored changes")
 	}
 	cmd := apiCommand("changes", "List the run-time changes that are stored with the broker's data",
-		"List the run-time changes that are not in the configuration file, followed by the\n"+
-			"list of \"linnet config diff\". While the broker is stopped, that list and their\n"+
-			`state are unknown; "linnet config check" shows both.`, f, 0, 0,
+		"List the run-time changes, followed by the list of \"linnet config diff\". While\n"+
+			"the broker is stopped, that list and their state are unknown;\n"+
+			`"linnet config check" shows both.`, f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			err := printList(ctx, api, "/config/changes", output(), storedCells)
 			if err == nil && !f.json {
@@ -146,7 +145,7 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 			"comes back if the file has it. This also works while a single broker is stopped.\n\n"+
 			"With --to-files, show the list of \"linnet config diff\", and then make the deployed\n"+
 			"files the whole configuration. That also reverts the changes that were saved in\n"+
-			"the configuration file or a password file, and clears their history. The user\n"+
+			"a password file, and clears its history. The user\n"+
 			"database and queues are kept, but the files' expiry and retention limits apply.\n"+
 			"The exit code is 3 if a difference remains.", f, 0, math.MaxInt,
 		func(ctx context.Context, api *apiClient, ids []string) error {
@@ -227,14 +226,11 @@ func resetStopped(dir string, ids []string) (removed []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	lost, failed := revisions.DiscardLost(dir, ids)
-	if changes, removed, err = changes.Without(ids...); len(removed) == 0 {
-		if len(lost) > 0 || failed != nil {
-			return lost, failed
-		}
+	changes, removed, err = changes.Without(ids...)
+	if len(removed) == 0 {
 		return nil, err
 	}
-	return append(removed, lost...), datadir.ChangesIn(dir).Save(changes)
+	return removed, datadir.ChangesIn(dir).Save(changes)
 }
 
 func showReset(std cli.Streams, asJSON bool, done apitypes.ResetResult) error {

@@ -56,9 +56,6 @@ func showReloaded(std cli.Streams, done *apitypes.Reloaded) error {
 	for _, text := range done.Warnings {
 		cli.Eprintf(std.Err, "linnet: warning: %s\n", printableText(text))
 	}
-	for _, id := range done.Kept {
-		_, _ = fmt.Fprintf(std.Err, "warning: the file lacks the run-time change %q, which stays in effect; discard it with linnet config reset\n", id)
-	}
 	if len(done.Changed)+len(done.WaitingForRestart) == 0 {
 		_, err := fmt.Fprintln(std.Out, "no settings changed")
 		return err

@@ -2,7 +2,6 @@ package alarms
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -57,7 +56,6 @@ type fileState struct {
 	reload, restart []string // the changed settings, by what applies them
 	reloadSince     time.Time
 	reloadFailed    bool
-	unmergeable     bool // see config.UnmergeableError
 }
 
 // Watch watches the files until stop is called.
@@ -140,16 +138,11 @@ func (f *Files) read(all bool) {
 			err = f.Check(onDisk)
 		}
 	}
-	_, found.unmergeable = errors.AsType[config.UnmergeableError](err)
 	if err == nil {
 		f.lastErr = ""
 	} else if found.invalid = f.locate(err); err.Error() != f.lastErr {
 		f.lastErr = err.Error()
-		if found.unmergeable {
-			f.Log.Warn("cannot merge the configuration file, keeping its last good version", "err", err)
-		} else {
-			f.Log.Warn("a file on disk is invalid and would prevent the next start", "err", err)
-		}
+		f.Log.Warn("a file on disk is invalid and would prevent the next start", "err", err)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -210,11 +203,6 @@ func (f *Files) Alarms() (all []apitypes.Alarm) {
 	f.mu.Unlock()
 	_, stillFailed := f.Reloads()
 	switch {
-	case s.unmergeable:
-		all = append(all, apitypes.Alarm{
-			Name: "file_invalid", Text: "the configuration file cannot be merged with the run-time changes, so its last good version is in effect",
-			Help: "run linnet config check to see why, or linnet config reset --to-files to apply the file as it is",
-		})
 	case s.invalid != "":
 		all = append(all, apitypes.Alarm{
 			Name: "file_invalid", Text: "an invalid file is not in effect and would prevent the next start: " + s.invalid,

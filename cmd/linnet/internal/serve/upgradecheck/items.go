@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -11,6 +12,11 @@ import (
 // items has a row for each entry under "Action required" in the changelog, unless "config check" always warns about it,
 // or it concerns only a rollback, a deployment tool or a program that uses the API.
 var items = []item{
+	{
+		release: "0.9", name: "run-time changes in the configuration file", find: changesInConfigFile,
+		text: "the first start moves them to the data directory, and gives the file its deployed content; no value changes, " +
+			`and "linnet config export" prints them`,
+	},
 	{
 		release: "0.9", name: "shared limits of tenants", find: tenantsFromOldStore,
 		text: "if the tenants were upgraded directly from release 0.4, idle ones now reserve a part of the broker's limits, as on every other broker; " +
@@ -42,4 +48,8 @@ func webhooksWithoutStore(_ context.Context, in *Installation) ([]string, error)
 		return nil, nil
 	}
 	return []string{"webhooks"}, nil
+}
+
+func changesInConfigFile(_ context.Context, in *Installation) ([]string, error) {
+	return revisions.ChangesToMove(in.Config)
 }
