@@ -88,6 +88,7 @@ export async function confirmDisconnect(request) {
     if (!(err instanceof APIError) || err.status !== 428) throw err;
     let [title, action] = err.detail.includes('would delete') ? ['Delete entries?', 'Delete'] : ['Lock clients out?', 'Change anyway'];
     if (err.detail.includes('would disconnect')) [title, action] = ['Disconnect clients?', 'Disconnect and continue'];
+    if (err.detail.includes('would turn authentication off')) [title, action] = ['Turn authentication off?', 'Turn off'];
     if (!await ask(title, `${capitalize(err.detail)}.`, action)) throw new Error('Nothing was changed.', { cause: err });
     return request({ query: { disconnect: true } });
   }

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -46,4 +47,27 @@ func (c *Config) WithProtection(before *Protection, now time.Time) (next *Config
 		return nil, fmt.Errorf("the store's users protect this broker; configure other authentication, or set %s to false: %w", DatabaseSetting, err)
 	}
 	return next, nil
+}
+
+// AuthenticationLostIn describes the clients that can connect without a password in next, but not in c, or returns "".
+func (c *Config) AuthenticationLostIn(next *Config) string {
+	openness := []string{Nobody, Loopback, Everybody}
+	var opened []string
+	for i := range next.Listeners {
+		l := &next.Listeners[i]
+		old, rule := c.Listener(l.ID), next.AnonymousAt(l)
+		if old == nil || rule == Nobody {
+			continue
+		}
+		losesUsers := c.DefinesUsers() && !next.DefinesUsers()
+		if !losesUsers && slices.Index(openness, rule) <= slices.Index(openness, c.AnonymousAt(old)) {
+			continue
+		}
+		who := "any client"
+		if rule == Loopback {
+			who = "any client on localhost"
+		}
+		opened = append(opened, who+" could connect to the listener "+l.ID+" without a password")
+	}
+	return strings.Join(opened, "; ")
 }

@@ -140,6 +140,8 @@ func (r *reloader) resetStored(ids []string, asks configapi.Asks) (removed []str
 	if slices.ContainsFunc(removed, config.CanDisconnect) {
 		r.asks = asks
 	}
+	isUnconfirmed := asks.Disconnects
+	r.asks.NoAuthentication = isUnconfirmed
 	if isInteractive := asks.Lockouts; isInteractive {
 		r.asks.Deletions = r.current.EntriesNotIn(next)
 	}

@@ -80,7 +80,7 @@ func TestRulesThatAreNotSaved(t *testing.T) {
 		first   func(f *listFile, name string)
 	}{
 		"rules[1].when":   {text: coldRule + "when: paylod > 1", bad: true},
-		"rules[1].name":   {text: strings.Replace(coldRule, "cold", "hot", 1), bad: true},
+		"already used":    {text: strings.Replace(coldRule, "cold", "hot", 1), bad: true},
 		"unknown bridge":  {text: "name: c\nfilters: [a]\nto: [{bridge: none}]", bad: true},
 		"runtime_changes": {environ: []string{"LINNET_RUNTIME_CHANGES=false"}},
 		"no certificate":  {first: func(f *listFile, _ string) { f.reloader.components = []reloadFunc{refuses} }},

@@ -224,7 +224,7 @@ func (r *reloader) apply(next *config.Config, save []reloadFunc) (warnings []str
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	if err := r.checkKeepsClients(changes); err != nil {
+	if err := r.checkKeepsClients(next, changes); err != nil {
 		return nil, err
 	}
 	tried, err := runSteps(changes, func(c change) func() error { return c.try })

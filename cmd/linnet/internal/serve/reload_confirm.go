@@ -17,8 +17,11 @@ func (r *reloader) editAsking(asks configapi.Asks, derive func(*config.Config) (
 }
 
 // checkKeepsClients returns an error if prepared changes have an effect that needs a confirmation. The caller holds mu.
-func (r *reloader) checkKeepsClients(changes []change) error {
+func (r *reloader) checkKeepsClients(next *config.Config, changes []change) error {
 	effects := configapi.UnconfirmedError{Deletions: r.asks.Deletions}
+	if r.asks.NoAuthentication {
+		effects.NoAuthentication = r.current.AuthenticationLostIn(next)
+	}
 	if r.asks.Disconnects {
 		for cl := range r.server.Clients() {
 			if slices.ContainsFunc(changes, func(c change) bool { return c.disconnects != nil && c.disconnects(cl) }) {
@@ -31,7 +34,7 @@ func (r *reloader) checkKeepsClients(changes []change) error {
 			effects.Lockouts = append(effects.Lockouts, c.lockouts...)
 		}
 	}
-	if effects.Disconnects > 0 || effects.Lockouts != nil || effects.Deletions != nil {
+	if effects.Disconnects > 0 || effects.Lockouts != nil || effects.Deletions != nil || effects.NoAuthentication != "" {
 		return effects
 	}
 	return nil

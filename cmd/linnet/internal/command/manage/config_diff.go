@@ -120,6 +120,14 @@ func retentionLimits(all []config.Difference) []string {
 	return config.DifferenceIDs(limits)
 }
 
+const anonymousSetting = "access.anonymous"
+
+// admitsAnonymousClients reports whether the files allow anonymous clients that are refused now.
+func admitsAnonymousClients(d config.Difference) bool {
+	isRule := d.ID == anonymousSetting || d.Field == "anonymous"
+	return isRule && (d.File == config.Everybody || d.File == config.Loopback && d.RunTime == config.Nobody)
+}
+
 // confirmReset shows the list, and asks unless yes is set.
 func (c *apiClient) confirmReset(ctx context.Context, std cli.Streams, yes bool) error {
 	shown, err := c.differences(ctx)
@@ -129,6 +137,9 @@ func (c *apiClient) confirmReset(ctx context.Context, std cli.Streams, yes bool)
 	_, _ = io.WriteString(std.Err, shown.Text(wholeList)) // it belongs to the question
 	if ids := retentionLimits(shown.Differences); len(ids) > 0 {
 		cli.Eprintf(std.Err, "linnet: warning: a lower limit in the files permanently deletes messages or sessions; check %s\n", printableText(strings.Join(ids, ", ")))
+	}
+	if slices.ContainsFunc(shown.Differences, admitsAnonymousClients) {
+		cli.Eprintf(std.Err, "linnet: warning: this turns authentication off, because the files allow clients to connect without a password\n")
 	}
 	if yes || shown.IsEmpty() {
 		return nil

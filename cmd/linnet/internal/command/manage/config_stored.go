@@ -178,7 +178,7 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&toFiles, "to-files", false, "discard everything that differs from the deployed files")
 	cmd.Flags().BoolVar(&overridden, "overridden", false, "only forget the changes that the files have overridden, which clears their alarm")
 	cmd.MarkFlagsMutuallyExclusive("all", "to-files", "overridden")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation, even if clients are disconnected")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation, even if clients are disconnected or authentication is turned off")
 	cmd.Example = "  linnet config reset rules/hot limits\n  linnet config reset --all --data /var/lib/linnet\n  linnet config reset --to-files"
 	return withOffline(cmd, f.isStopped, func(ids []string) error {
 		if toFiles || overridden {
@@ -201,6 +201,12 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 func confirmStoppedReset(std cli.Streams, dir string, ids []string) error {
 	changes, _ := localChanges(dir) // resetStopped reports both errors
 	_, removed, _ := changes.Without(ids...)
+	if slices.Contains(removed, anonymousSetting) {
+		const question = "linnet: this turns authentication off if the configuration file allows anonymous clients. Continue?"
+		if err := confirm(std, question); err != nil {
+			return err
+		}
+	}
 	entries := slices.DeleteFunc(changes, func(s config.StoredChange) bool {
 		return s.Name == "" || s.Deleted || s.Superseded || !slices.Contains(removed, s.ID())
 	})
