@@ -125,7 +125,7 @@ func TestDeleteRetained(t *testing.T) {
 	p.see("tbody", "new")
 }
 
-// The sessions of a deleted user are offered, since the next one of that name would get them.
+// The sessions of a deleted user end, since the next one of that name would get them.
 func TestDeleteUser(t *testing.T) {
 	t.Parallel()
 	users := filepath.Join(t.TempDir(), "users")
@@ -151,10 +151,9 @@ func TestDeleteUser(t *testing.T) {
 	p.click("Delete")
 	p.see(".notices", "Deleted.")
 	p.click("Delete joe")
+	p.see("dialog", "Its sessions")
 	p.click("Delete")
-	p.see("dialog", "2 sessions of joe")
-	p.click("Delete")
-	p.see(".notices", "2 sessions deleted")
+	p.gone("main table", "joe")
 	p.open("#/clients")
 	p.see("main table", "ann-1")
 	p.gone("main table", "joe")

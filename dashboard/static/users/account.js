@@ -1,9 +1,6 @@
-// What the password file and the user database have in common: new passwords, and the sessions of deleted users.
+// What the password file and the user database have in common: new passwords.
 
-import { get, send } from '../api.js';
-import { ask } from '../dialog.js';
 import { h } from '../dom.js';
-import { counted, visible } from '../format.js';
 import { edited } from './fields.js';
 
 const shortestPassword = 8; // matches the API's minimum
@@ -22,21 +19,4 @@ export function newPassword() {
     edited(field);
   }
   return { field, parts: [h('label', {}, 'New password', field), h('div', {}, h('button', { type: 'button', onclick: makeUp }, 'Generate'))] };
-}
-
-/**
- * Offers to delete the sessions of a deleted user, and returns the result message.
- * @param {string} username
- */
-export async function endSessions(username) {
-  const { total } = await get('clients', { username, sort: 'client_id', limit: 1 });
-  if (!total || !await ask('Also delete the user’s sessions?', `${counted(total, 'session')} of ${visible(username)} can continue to queue messages, which the next user with this name could receive.`, 'Delete')) return undefined;
-  let deleted = 0;
-  let cursor = '';
-  do {
-    const done = await send('DELETE', 'clients', { query: { username, cursor, limit: 1000 } });
-    deleted += done.deleted;
-    cursor = done.next ?? '';
-  } while (cursor);
-  return `${counted(deleted, 'session')} deleted.`;
 }

@@ -1,11 +1,11 @@
 // Loads, saves and deletes one entry of the user database, and handles concurrent changes.
 
 import { APIError } from '../api.js';
-import { ask, attempt, notice } from '../dialog.js';
+import { ask, notice } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { visible } from '../format.js';
 import { to } from '../route.js';
-import { endSessions, newPassword } from './account.js';
+import { newPassword } from './account.js';
 import { certificatesCard } from './certificates.js';
 import { read, remove, replace } from './database.js';
 import { errorText, submitting } from './fields.js';
@@ -19,7 +19,7 @@ import { tenancy } from '../tenants/tenancy.js';
 /** @typedef {Tagged & {original: Entry}} Draft */
 
 const consequences = {
-  user: 'will be disconnected, and its password and its certificates from the broker’s CA will no longer work.',
+  user: 'will be disconnected, and its password and certificates will no longer work. Its sessions and their queued messages will be deleted.',
   group: 'will be removed from all its members, who lose its roles.',
   role: 'will be removed from all users and groups. Its allow and deny rules will no longer apply.',
 };
@@ -82,7 +82,7 @@ export function editor(kind, name, signal) {
       await remove(named, { value: draft.value, etag });
       sessionStorage.removeItem(draftKey);
       if (!signal.aborted) location.hash = to(['users', `${named}s`]);
-      attempt(async () => (named === 'user' && await endSessions(name)) || 'Deleted.');
+      notice('Deleted.');
     });
   }
 

@@ -5,7 +5,7 @@ import { ask, attempt } from '../dialog.js';
 import { h } from '../dom.js';
 import { visible } from '../format.js';
 import { Table } from '../table.js';
-import { endSessions, newPassword } from './account.js';
+import { newPassword } from './account.js';
 
 /** @param {import('../main.js').View} view */
 export function passwordFile({ signal }) {
@@ -15,10 +15,10 @@ export function passwordFile({ signal }) {
    */
   const edit = (method, user, below, body) => send(method, `users/${encodeURIComponent(user.username)}${below}`, { body, headers: { 'If-Match': user.etag ?? '*' } }).finally(refresh);
   const remove = async (/** @type {API.User} */ user) => {
-    if (!await ask('Delete this user?', `${visible(user.username)} will be disconnected and will no longer be able to log in.`, 'Delete')) return;
+    if (!await ask('Delete this user?', `${visible(user.username)} will no longer be able to log in. Its sessions and their queued messages will be deleted.`, 'Delete')) return;
     attempt(async () => {
       await edit('DELETE', user, '');
-      return await endSessions(user.username) ?? 'Deleted.';
+      return 'Deleted.';
     });
   };
   const table = new Table(/** @type {import('../table.js').Options<API.User>} */ ({

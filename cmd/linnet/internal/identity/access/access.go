@@ -60,9 +60,11 @@ type Access struct {
 	setHooks  func([]any) error
 	presence  *notices.Hook // nil until it is first enabled
 
-	rechecks sync.WaitGroup // the goroutines of RecheckSoon
-	deleted  deletedUsers
+	rechecks sync.WaitGroup // the goroutines of RecheckSoon, and those that update owners
 	lockouts lockoutLog
+
+	owners       *owners
+	usersDeleted atomic.Bool // the user database has deleted users since its last recheck
 }
 
 // Mosquitto never delivers messages to these topics, which carry commands for its plugins.
@@ -77,8 +79,8 @@ const filePollInterval = time.Second
 // Open reads the files and creates the backends for a server, without writing a file or contacting a backend. The error
 // lists every bad file. The caller starts or discards the result.
 func Open(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error) {
-	a := &Access{server: srv, log: log, bans: new(limits.Bans)}
-	a.fileLogins = newPasswordLogins(func(lost []string) { a.logOrphanedSessionsAsync(lost); a.RecheckSoon() }, log)
+	a := &Access{server: srv, log: log, bans: new(limits.Bans), owners: newOwners(srv)}
+	a.fileLogins = newPasswordLogins(func(lost []string) { a.noticeLostUsers(lost); a.RecheckSoon() }, log)
 	empty := &policy{Access: a, config: cfg}
 	var ofGuard, ofHook error
 	a.baseGuard, ofGuard = guard.New(guard.Options{Logger: log})
@@ -197,6 +199,7 @@ func (a *Access) RecheckSoon() { a.rechecks.Go(a.Recheck) }
 
 // Close waits for the rechecks that are still running.
 func (a *Access) Close() {
+	a.owners.close()
 	a.rechecks.Wait()
 	a.current.Load().recordLedgerRules()
 }
@@ -218,6 +221,7 @@ func (h lifecycle) OnStarting() {
 	p := h.a.current.Load()
 	p.loadGaps()
 	p.applyTenants()
+	p.startOwners()
 	h.a.started.Store(true)
 }
 

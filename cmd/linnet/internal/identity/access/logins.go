@@ -32,7 +32,10 @@ func (a *policy) admit(p *principal) error {
 	if err := cmp.Or(checkDeviceCertificate(p), a.checkStatus(p), a.checkMethod(p), a.checkProxiedName(p), a.checkIssuedByTenant(p)); err != nil {
 		return err
 	}
-	return a.assignTenant(p)
+	if err := a.assignTenant(p); err != nil {
+		return err
+	}
+	return a.checkDeletedUser(p)
 }
 
 // admitClient identifies an authenticated client and checks it. The principal is never nil.

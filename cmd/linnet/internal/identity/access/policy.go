@@ -92,7 +92,7 @@ func (a *policy) openBackends(previous *policy) (err error) {
 		add(a.ledger, nil)
 	} else if cfg.Access.LedgerFile != "" {
 		a.ledger, err = openLedger(cfg)
-		a.ledger.OnLost(a.logOrphanedSessionsAsync)
+		a.ledger.OnLost(a.noticeLostUsers)
 		add(a.ledger, err)
 	}
 	forEachDatabase(&cfg.Access, a.verified, a.log, func(key string, open func() (*directory.Source, error)) {

@@ -138,6 +138,7 @@ func (a *policy) replace(previous *policy) error {
 	if enabled := a.config.Notices.Enabled; enabled != previous.config.Notices.Enabled {
 		a.presence.Track(enabled)
 	}
+	a.checkFileUsers(func(_ owner, r *ownerRecord) bool { return r.missingSince.IsZero() })
 	a.Recheck()
 	a.warnOfExposedFiles()
 	previous.recordLedgerRules()

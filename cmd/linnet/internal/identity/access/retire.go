@@ -30,7 +30,7 @@ func (d deviceUsers) Plan(plan *apitypes.RetirementPlan, tenant string) error {
 		plan.Warnings = append(plan.Warnings, "the user does not belong to the device's tenant, so others may depend on it")
 	}
 	isFileUser := u == nil && p.generalFileKnows(plan.Username)
-	remaining := p.loginsAfterDeletion(plan.Username, isFileUser)
+	remaining := p.loginsAfterDeletion(plan.Username, u, isFileUser)
 	plan.Warnings = append(plan.Warnings, remaining...)
 	if u != nil || isFileUser {
 		plan.UserActions = append(plan.UserActions, apitypes.UserDelete)
@@ -51,8 +51,9 @@ func (d deviceUsers) Plan(plan *apitypes.RetirementPlan, tenant string) error {
 }
 
 // loginsAfterDeletion describes how a name can log in once the user database, or the general password file, no longer has it.
-func (a *policy) loginsAfterDeletion(username string, fromFile bool) (ways []string) {
-	if a.acceptsUnlistedCertificates() {
+// u is the database's user, or nil.
+func (a *policy) loginsAfterDeletion(username string, u *userdb.User, fromFile bool) (ways []string) {
+	if (u == nil || hasTenantSuffix(u)) && a.acceptsUnlistedCertificates() {
 		ways = append(ways, "without this user, a certificate with its name from another CA can log in again; keep the user disabled, or revoke the certificate at that CA")
 	}
 	remains := func(key string, l *config.Listener) bool {
@@ -73,7 +74,8 @@ func (d deviceUsers) Retire(ctx context.Context, r *apitypes.Retirement) (warnin
 		return nil, err
 	case u == nil && r.User == apitypes.UserDelete:
 		_, err = currentUsers(d).Delete(r.Username)
-		return p.loginsAfterDeletion(r.Username, true), err
+		p.endSessionsOfFileUser(r.Username)
+		return p.loginsAfterDeletion(r.Username, nil, true), err
 	case p.userDB == nil:
 		return nil, errors.New("the user database has just been turned off; try again")
 	}

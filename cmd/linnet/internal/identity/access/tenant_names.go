@@ -103,16 +103,16 @@ func (a *Access) trackDeletedTenants() {
 	}})
 }
 
-// BeforeDeletion records the tenants' users that may have certificates. The tenant's own record covers names such as
+// recordTenantUsers records the tenants' users that may have certificates. The tenant's own record covers names such as
 // pump@acme. Those are all that a customer can add, so it cannot fill the store with records.
-func (a userReviewer) BeforeDeletion(ctx context.Context, users []*userdb.User) error {
+func (a *policy) recordTenantUsers(ctx context.Context, users []*userdb.User) error {
 	if a.server.Tenants() == nil || !a.hasForeignIdentities() {
 		return nil
 	}
 	all := map[string]deletion{}
 	for _, u := range users {
 		t := a.server.Tenants().Get(u.Tenant)
-		if t == nil || u.LoginMethod == userdb.ByPassword || strings.HasSuffix(u.Name, "@"+u.Tenant) {
+		if t == nil || u.LoginMethod == userdb.ByPassword || hasTenantSuffix(u) {
 			continue
 		}
 		previous, err := a.lastDeletion(deletedUsersNotebook, u.Name)

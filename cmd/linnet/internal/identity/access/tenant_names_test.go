@@ -115,7 +115,7 @@ func TestCertificatesOfADeletedUser(t *testing.T) {
 		name, steps string // after it was a user of a
 		want        bool
 	}{
-		{"pump", "delete a", true},
+		{"pump", "delete a", false},
 		{"pump", "b", true},
 		{"pump", "delete b", false},
 		{"pump", "delete b delete b", false},

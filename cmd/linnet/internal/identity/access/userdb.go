@@ -31,7 +31,7 @@ func (a *Access) openDatabase() (*userdb.DB, error) {
 		return db, nil
 	}
 	db, err := userdb.Open(a.server, userdb.Options{
-		OnUsersDeleted: a.logOrphanedSessionsAsync, Reviewer: currentReviewer{a}, Logger: a.log,
+		Reviewer: currentReviewer{a}, Logger: a.log,
 		UnlockedVersion: func() uint64 { return a.Migrated.UsersVersion },
 	})
 	if err != nil {
@@ -40,8 +40,10 @@ func (a *Access) openDatabase() (*userdb.DB, error) {
 	if !db.Durable() {
 		a.log.Warn("no store configured; the user database will be empty after a restart", "cure", "set store.engine to a value other than none")
 	}
-	db.Notify(a.Recheck)
-	db.NotifyUsers(a.recheckAffected)
+	db.Notify(func() { a.recheckAndEndSessions(a.Recheck) })
+	db.NotifyUsers(func(affected func(*mqtt.Client) bool) {
+		a.recheckAndEndSessions(func() { a.recheckAffected(affected) })
+	})
 	a.database.Store(db)
 	return db, nil
 }

@@ -91,7 +91,10 @@ func (a userReviewer) reviewDeletion(u *userdb.User, bulk bool) (warnings []stri
 	if backend := a.backendWithUser(u.Name, !bulk, func(string, *config.Listener) bool { return true }); backend != "" {
 		warnings = append(warnings, "can still log in through "+backend+"; remove the user there too")
 	}
-	if u.LoginMethod != userdb.ByPassword && a.acceptsUnlistedCertificates() {
+	if u.PasswordHash == "" && a.tokens != nil {
+		warnings = append(warnings, "can still log in if it has a token; to lock it out, use linnet bans add --username")
+	}
+	if hasTenantSuffix(u) && a.acceptsUnlistedCertificates() {
 		warnings = append(warnings, "can still log in if it has a certificate; revoke that, or set tls.require_user on the listener")
 	}
 	return warnings
@@ -210,14 +213,22 @@ func (c currentReviewer) Review(previous, next *userdb.User, bulk bool) []string
 	return c.get().Review(previous, next, bulk)
 }
 
-func (c currentReviewer) BeforeDeletion(ctx context.Context, users []*userdb.User) error {
-	if err := c.get().BeforeDeletion(ctx, users); err != nil {
-		return err
+func (c currentReviewer) BeforeDeletion(ctx context.Context, users []*userdb.User) (func(committed bool), error) {
+	p := c.get()
+	if err := errors.Join(p.recordTenantUsers(ctx, users), p.recordCertificateUsers(ctx, users)); err != nil {
+		return nil, err
+	}
+	finish, err := p.prepareDeletion(ctx, users)
+	if err != nil {
+		return nil, err
 	}
 	for _, u := range users {
 		c.a.setUserRemoved(u.Name, true)
 	}
-	return nil
+	return func(committed bool) {
+		finish(committed)
+		c.a.usersDeleted.Store(true)
+	}, nil
 }
 
 var _ userdb.Reviewer = currentReviewer{}

@@ -37,6 +37,7 @@ func (a *Access) manageUsers(o *rest.Options) {
 			p := a.current.Load()
 			if p.generalFile() != nil {
 				a.setUserRemoved(username, !p.generalFileKnows(username))
+				p.endSessionsOfFileUser(username)
 			}
 			return p.reviewFileChange(username)
 		})

@@ -15,8 +15,6 @@ import (
 
 // Options configures a DB.
 type Options struct {
-	// OnUsersDeleted, if set, is called after a commit that deletes users. It must not block.
-	OnUsersDeleted func(usernames []string)
 	// Reviewer may be nil.
 	Reviewer Reviewer
 	// UnlockedVersion, if set, returns the last version at which restrictions were stored without their author.
@@ -34,9 +32,8 @@ type DB struct {
 	private atomic.Pointer[auth.Private]
 	log     *slog.Logger
 
-	onUsersDeleted  func(usernames []string) // may be nil
-	reviewer        Reviewer                 // may be nil
-	unlockedVersion func() uint64            // may be nil
+	reviewer        Reviewer      // may be nil
+	unlockedVersion func() uint64 // may be nil
 
 	// lifetime ends with Stop. Writes use it instead of their caller's context, so that their outcome is known.
 	lifetime   context.Context
@@ -67,7 +64,7 @@ type DB struct {
 // auth.Hook that has the database as a source calls Stop; otherwise the caller must.
 func Open(server *mqtt.Server, o Options) (*DB, error) {
 	db := &DB{
-		server: server, book: server.Notebook(notebook), log: o.Logger, onUsersDeleted: o.OnUsersDeleted, reviewer: o.Reviewer, unlockedVersion: o.UnlockedVersion,
+		server: server, book: server.Notebook(notebook), log: o.Logger, reviewer: o.Reviewer, unlockedVersion: o.UnlockedVersion,
 		importSlot: make(chan struct{}, 1), writeSlot: make(chan struct{}, 1), tidyWanted: make(chan struct{}, 1),
 	}
 	if db.log == nil {

@@ -20,8 +20,9 @@ type Reviewer interface {
 	// Review returns warnings about a change. previous is nil for a new user, and next for a deleted one. If bulk is
 	// set, it must not query the network.
 	Review(previous, next *User, bulk bool) []string
-	// BeforeDeletion is called before a commit that deletes users, and can make it fail.
-	BeforeDeletion(ctx context.Context, users []*User) error
+	// BeforeDeletion is called before a commit that deletes users, and can make it fail. finish is called with the outcome
+	// before any other change, and is followed by a recheck.
+	BeforeDeletion(ctx context.Context, users []*User) (finish func(committed bool), err error)
 }
 
 // maximumWarnings bounds the warnings of a transaction, which are sent in HTTP headers.

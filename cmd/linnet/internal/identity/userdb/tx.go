@@ -61,15 +61,34 @@ func (db *DB) Update(ctx context.Context, f func(*Tx) error) error {
 			return err
 		}
 		if tx.deletedUsers != nil {
-			if err := db.reviewer.BeforeDeletion(db.lifetime, tx.deletedUsers); err != nil {
-				return err
-			}
+			return tx.commitDeletion()
 		}
-		if err := db.running.observe(db, tx); err != nil {
-			return err
-		}
-		return tx.commit()
+		return tx.commitUpdate()
 	})
+}
+
+func (tx *Tx) commitUpdate() error {
+	if err := tx.db.running.observe(tx.db, tx); err != nil {
+		return err
+	}
+	return tx.commit()
+}
+
+// commitDeletion is commitUpdate for a transaction that deletes users.
+func (tx *Tx) commitDeletion() error {
+	db := tx.db
+	finish, err := db.reviewer.BeforeDeletion(db.lifetime, tx.deletedUsers)
+	if err != nil {
+		return err
+	}
+	err = tx.commitUpdate()
+	finish(err == nil)
+	deleted := make([]*node, len(tx.deletedUsers))
+	for i, u := range tx.deletedUsers {
+		deleted[i] = &node{key: userPrefix + u.Name}
+	}
+	db.rechecks.request(deleted) // also for those that are not in the cache
+	return err
 }
 
 // Version returns the version that the objects written by the transaction have.
@@ -301,23 +320,10 @@ func (tx *Tx) commit() error {
 	}
 	db.commits.Add(1)
 	tx.logWarnings()
-	tx.reportDeletedUsers()
 	if len(next.Deleted) > 0 {
 		signal(db.tidyWanted)
 	}
 	return nil
-}
-
-func (tx *Tx) reportDeletedUsers() {
-	var names []string
-	for key, c := range tx.changes {
-		if key[:1] == userPrefix && c.raw == nil {
-			names = append(names, key[1:])
-		}
-	}
-	if names != nil && tx.db.onUsersDeleted != nil {
-		tx.db.onUsersDeleted(names)
-	}
 }
 
 // linkedIn returns the IDs that a stored record links to. A damaged record has none, so that it can be replaced.
