@@ -154,9 +154,11 @@ func TestDeleteUser(t *testing.T) {
 	p.see("dialog", "Its sessions")
 	p.click("Delete")
 	p.gone("main table", "joe")
-	p.open("#/clients")
-	p.see("main table", "ann-1")
-	p.gone("main table", "joe")
+	var left struct{ Clients []struct{ Username string } }
+	b.api("GET", "clients", "", &left)
+	if len(left.Clients) != 1 || left.Clients[0].Username != "ann" {
+		t.Errorf("the sessions are %+v", left.Clients)
+	}
 }
 
 // A password is changed without typing the name, and is not short.
