@@ -18,6 +18,10 @@ var items = []item{
 			`and "linnet config export" prints them`,
 	},
 	{
+		release: "0.9", name: "sessions of removed users", find: filesWithUsers,
+		text: "a user that is missing from these files for 10 minutes now loses its durable sessions; to lock one out and keep its queue, use a ban",
+	},
+	{
 		release: "0.9", name: "shared limits of tenants", find: tenantsFromOldStore,
 		text: "if the tenants were upgraded directly from release 0.4, idle ones now reserve a part of the broker's limits, as on every other broker; " +
 			"raise the limits that one tenant uses almost completely",
@@ -27,6 +31,10 @@ var items = []item{
 		text: "a shutdown no longer sends the backlog, or disconnected events for the clients that it closes, so select the event started, or use a store; " +
 			`"linnet bridges" now counts rejected events as refused instead of failed`,
 	},
+}
+
+func filesWithUsers(_ context.Context, in *Installation) ([]string, error) {
+	return in.Config.UserFiles(), nil
 }
 
 func tenantsFromOldStore(ctx context.Context, in *Installation) ([]string, error) {
