@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -133,9 +134,14 @@ func (a *policy) deletedOwners(users []*userdb.User) map[owner]*ownerRecord {
 	all := map[owner]*ownerRecord{}
 	for _, u := range users {
 		o := owner{u.Tenant, u.Name}
-		if _, inFile := a.hashInFiles(o); !inFile && (u.Tenant == "" || a.tenantExists(u.Tenant)) {
-			all[o] = &ownerRecord{Removed: true, Version: u.Version}
+		if _, inFile := a.hashInFiles(o); inFile || u.Tenant != "" && !a.tenantExists(u.Tenant) {
+			continue
 		}
+		r := &ownerRecord{Removed: true, Version: u.Version}
+		if earlier := a.owners.get(o); earlier != nil && earlier.Removed { // its sessions must end even if this is never committed
+			r.Version = math.MaxUint64
+		}
+		all[o] = r
 	}
 	return all
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -20,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -117,7 +119,10 @@ func (h *tenure) hasSession() bool {
 
 // connect checks whose session joe gets, and leaves one with a queued message.
 func (h *tenure) connect() error {
-	c := h.login("joe", h.password, asDevice...)
+	c := h.login("joe", h.password, withID("device"), func(pk *packets.Connect) {
+		pk.CleanStart = false
+		pk.Properties.SessionExpiryInterval = math.MaxUint32
+	})
 	if c == nil {
 		return errors.New("joe cannot log in")
 	}
@@ -215,7 +220,7 @@ func TestSessionsEndWithTheirUser(t *testing.T) {
 		"file", "file", "database", "connect", "connect", "connect", "new password", "remove", "remove unseen",
 		"regenerate", "regenerate slowly", "unreadable", "wait", "crash",
 	}
-	for _, seed := range need.Seeds(t, 4, 30, 300) {
+	for _, seed := range need.Seeds(t, 5, 30, 1000) {
 		synctest.Test(t, func(t *testing.T) {
 			h := &tenure{userBroker: userBroker{t: t}, dir: t.TempDir(), disk: bridgetest.NewDisk()}
 			h.check(os.WriteFile(filepath.Join(h.dir, "users"), []byte("fay:"+fileHash+"\n"), 0o600))
