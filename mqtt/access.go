@@ -81,7 +81,11 @@ func (set *hookSet) decideAccess(c *Client, topic string, write bool) error {
 // Reason Code if it has one. If no checker decides, access is denied, unless a HookFuncs allows topics by
 // default.
 func (set *hookSet) checkACL(c *Client, topic string, write bool) error {
-	for _, hook := range set.aclCheckers {
+	return set.askACL(set.aclCheckers, c, topic, write)
+}
+
+func (set *hookSet) askACL(checkers []func(*Client, string, bool) (Decision, error), c *Client, topic string, write bool) error {
+	for _, hook := range checkers {
 		decision, err := hook(c, topic, write)
 		switch {
 		case err != nil:

@@ -3,13 +3,14 @@ package mqtt
 import (
 	"errors"
 	"hash/maphash"
+	"reflect"
 	"sync"
 
 	"github.com/linnetmq/linnet/packets"
 )
 
-// This file implements Options.CheckACLOnDelivery. Its promise: no PUBLISH reaches a client unless OnACLCheck has just
-// allowed its topic, and a denial costs no other subscriber a QoS 1 or 2 message.
+// This file calls OnACLCheck for each delivery, if a hook has no OnDeliveryCheck to do that job. Its promise: no PUBLISH
+// reaches a client unless OnACLCheck has just allowed its topic, and a denial costs no other subscriber a QoS 1 or 2 message.
 //
 // Receivers are chosen under locks, where OnACLCheck cannot be called. So it is called last, in the step that also calls
 // OnPacketEncode. Every way of delivery takes that step, in order and without a lock. A shared subscription or consumer
@@ -22,8 +23,11 @@ var (
 	errPassOn   = errors.New("the ACL denies this delivery, which another subscriber may get")
 )
 
-// checkEachDelivery adds what the option needs to a set.
+// checkEachDelivery makes the set call authorizeDelivery.
 func (set *hookSet) checkEachDelivery() {
+	if set.checksEachDelivery {
+		return
+	}
 	set.checksEachDelivery = true
 	set.onPacketSent = append(set.onPacketSent, func(*Client, packets.Packet, []byte) {}) // turns off the paths that skip appendDelivery
 	set.deliveryCheckers = append(set.deliveryCheckers, func(c *Client, _ string) func(string) bool {
@@ -34,15 +38,34 @@ func (set *hookSet) checkEachDelivery() {
 	})
 }
 
-// checksOnlyFilters reports whether a hook can deny a filter, but not keep its topics from a wider one.
-func checksOnlyFilters(hook any) bool {
-	switch hook.(type) {
-	case DeliveryChecker, NoSecrets:
-		return false
-	case ACLChecker, BoolACLChecker:
-		return !isAllowHook(hook)
+// addDeliveryACL records what a hook, whose OnACLCheck has just been added, contributes to checkDelivery.
+func (set *hookSet) addDeliveryACL(hook any) {
+	_, checksDeliveries := hook.(DeliveryChecker)
+	_, filtersOnly := hook.(FiltersOnly)
+	chain, isChain := hook.(ACLChain)
+	switch {
+	case !hasACLCheck(hook), filtersOnly && !checksDeliveries:
+	case isChain && !overridesACLCheck(reflect.TypeOf(hook)):
+		set.deliveryACL = append(set.deliveryACL, func(c *Client, topic string, _ bool) (Decision, error) {
+			return chain.AuthorizeDelivery(c, topic)
+		})
+	default:
+		set.deliveryACL = append(set.deliveryACL, set.aclCheckers[len(set.aclCheckers)-1])
 	}
-	return false
+}
+
+// checkDelivery returns an error if OnACLCheck denies a client a message. Custom hooks can only refuse, so their
+// answers do not depend on the built-in hooks, which check deliveries themselves.
+func (set *hookSet) checkDelivery(c *Client, topic string) error {
+	for _, check := range set.aclCheckers[:set.custom.aclCount] {
+		if _, err := check(c, topic, false); err != nil {
+			return err
+		}
+	}
+	if !set.asksAllOnDelivery {
+		return nil
+	}
+	return set.askACL(set.deliveryACL, c, topic, false)
 }
 
 // appendDelivery is appendPacket for a message with the given full topic. The caller holds no lock.
@@ -58,10 +81,14 @@ func (c *Client) appendDelivery(pk *packets.Publish, topic string, isShared bool
 func (c *Client) authorizeDelivery(set *hookSet, topic string, isShared bool) (err error) {
 	defer c.closeOnPanic(&err)
 	epoch := c.server.accessEpoch.Load()
+	denial := set.checkDelivery(c, topic)
+	if errors.Is(denial, packets.ErrServerUnavailable) { // an outage must not cost the message
+		c.HoldBack(denial)
+	}
 	switch {
-	case set.checkACL(c, topic, false) == nil:
+	case denial == nil:
 		return nil
-	case c.Ending(): // the hook may have called HoldBack, which keeps the message
+	case c.Ending(): // HoldBack keeps the message
 		return errOutboundClosed
 	case isShared && c.deniedTopics().add(topic, epoch):
 		return errPassOn
@@ -120,9 +147,3 @@ func (d *deniedTopics) has(topic string, epoch uint64) bool {
 	_, found := d.hashes[maphash.String(d.seed, topic)]
 	return found && epoch == d.epoch
 }
-
-// NoSecrets is a hook whose OnACLCheck does not decide who may read a topic, so it needs no OnDeliveryCheck.
-type NoSecrets interface{ KeepsNoSecrets() }
-
-// CheckEachDelivery is a marker that is added like a hook. It turns on Options.CheckACLOnDelivery.
-type CheckEachDelivery struct{}

@@ -44,8 +44,10 @@ func (d DryRunner) Check(c *Client, action, topic string) error {
 		if err := set.custom.explainDelivery(c, topic); err != nil {
 			return err
 		}
-		if set.checksEachDelivery && set.checkACL(c, topic, false) != nil {
-			return errNotAuthorized
+		if set.checksEachDelivery {
+			if err := set.checkDelivery(c, topic); err != nil {
+				return err
+			}
 		}
 		if check := set.hookDeliveryCheck(c, topic); check == nil || (*check)(topic) {
 			return nil
@@ -58,6 +60,9 @@ func (d DryRunner) Check(c *Client, action, topic string) error {
 	}
 	return errNotAuthorized
 }
+
+// ChecksEachDelivery reports whether a hook makes the server call OnACLCheck for each delivery.
+func (d DryRunner) ChecksEachDelivery() bool { return d.server.hooks.Load().checksEachDelivery }
 
 // HasWorkingSubscription reports whether a connected client has a subscription that the ACL allows now, also one that
 // its durable session has kept when a repeated SUBSCRIBE was refused. Both names are full ones.

@@ -37,9 +37,9 @@
 //     Example: [Server.AddListener].
 //  3. Authenticate. Without a hook that accepts clients, nobody can connect. [HookFuncs.OnLogin] checks a
 //     password. Package [github.com/linnetmq/linnet/hooks/auth] has ready-made backends. Example: [HookFuncs].
-//  4. Authorize. An [ACLChecker] decides on each PUBLISH and on each filter of a SUBSCRIBE. Set
-//     [Options.CheckACLOnDelivery], so that it also keeps the denied topics from a subscriber to #, or make the
-//     hook a [DeliveryChecker], which is faster. Call [Server.RecheckAccess] when permissions change. Example: [ACLChecker].
+//  4. Authorize. An [ACLChecker] decides on each PUBLISH, each filter of a SUBSCRIBE, and each delivery.
+//     A hook that is also a [DeliveryChecker] decides on deliveries faster.
+//     Call [Server.RecheckAccess] when permissions change. Example: [ACLChecker].
 //  5. Publish and subscribe in process. [Server.Publish] and [Server.SubscribeFunc] need no connection, and
 //     bypass the ACL. A hook publishes with [Server.PublishFrom]. Examples: [Server.SubscribeFunc],
 //     [Server.PublishFrom].

@@ -136,7 +136,7 @@ func (adminOnlySecrets) OnACLCheck(c *mqtt.Client, topic string, _ bool) (mqtt.D
 	return mqtt.Deny, nil
 }
 
-// Without CheckACLOnDelivery, the guest would receive the secrets by subscribing to #.
+// The guest may subscribe to #, but does not receive the secrets.
 func ExampleACLChecker() {
 	passwords := map[string]string{"admin": "correct horse", "guest": "welcome"}
 	login := func(_ *mqtt.Client, username string, password []byte) bool {
@@ -147,8 +147,6 @@ func ExampleACLChecker() {
 	server := mqtt.New(&mqtt.Options{
 		Listeners: []mqtt.Listener{tcp},
 		Hooks:     []any{mqtt.HookFuncs{OnLogin: login}, adminOnlySecrets{}},
-
-		CheckACLOnDelivery: true,
 	})
 	defer server.Close()
 	if err := server.Serve(); err != nil {

@@ -30,6 +30,9 @@ var ErrIgnorePacket = errors.New("packet ignored")
 // reverse order of adding. config is nil for hooks created by a constructor. A hook
 // whose Init fails is not added and not stopped.
 //
+// A hook with OnACLCheck or OnDeliveryCheck also applies to existing subscriptions, since AddHook calls
+// [Server.RecheckAccess] for it.
+//
 // Serve logs a warning about each hook that was refused, and about such a method with another signature.
 func (s *Server) AddHook(hook, config any) error {
 	if s.isClosed() {
@@ -66,6 +69,9 @@ func (s *Server) addHook(hook, config any) error {
 	if err := s.registerHook(hook); err != nil {
 		s.stopHook(hook)
 		return err
+	}
+	if alone.deliveryCheckers != nil || hasACLCheck(hook) {
+		s.RecheckAccess()
 	}
 	return nil
 }
@@ -141,16 +147,16 @@ func (set *hookSet) add(hook any) error {
 		set.custom.adding = bool(marker)
 		return nil
 	}
-	if _, ok := hook.(CheckEachDelivery); ok {
-		set.checkEachDelivery()
-		return nil
-	}
 	if meters, ok := hook.(*slowness.Group); ok {
 		set.custom.meters = meters
 		return nil
 	}
 	if p, ok := hook.(Pacer); ok {
 		set.pacers = append(set.pacers, p)
+	}
+	if needsEachDelivery(hook) {
+		set.checkEachDelivery()
+		set.asksAllOnDelivery = set.asksAllOnDelivery || !set.custom.adding
 	}
 	if set.custom.adding {
 		return set.addCustom(hook)
@@ -167,7 +173,11 @@ func (set *hookSet) add(hook any) error {
 	if m, ok := hook.(Mounter); ok {
 		set.mounter = m
 	}
-	return addEvents(set, hook, hookName(hook))
+	if err := addEvents(set, hook, hookName(hook)); err != nil {
+		return err
+	}
+	set.addDeliveryACL(hook)
+	return nil
 }
 
 // addEvents adds the hook's methods to the set. It fails if a method matches no event.
@@ -187,7 +197,7 @@ func addEvents(set *hookSet, hook any, name string) error {
 	}
 	found := false
 	switch hook.(type) {
-	case TenantResolver, Mounter, Pacer, CustomHooks, CheckEachDelivery, *slowness.Group:
+	case TenantResolver, Mounter, Pacer, CustomHooks, *slowness.Group:
 		found = true
 	}
 	for m := range reflect.TypeOf(hook).Methods() {

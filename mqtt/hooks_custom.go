@@ -30,10 +30,6 @@ func (set *hookSet) addCustom(hook any) error {
 	if _, resolves := hook.(TenantResolver); resolves || own.enhanced != nil {
 		return fmt.Errorf("add hook %s: OnEnhancedAuth and ResolveTenant would bypass the configured authentication; remove them, or embed the broker", name)
 	}
-	if checksOnlyFilters(hook) {
-		return fmt.Errorf("hook %T has OnACLCheck but no OnDeliveryCheck, so a subscriber to # would receive the topics that it denies; "+
-			"add OnDeliveryCheck, and return nil from it if the hook restricts only publishing", hook)
-	}
 	set.logins, set.authenticators, set.aclCheckers = before.logins, before.authenticators, before.aclCheckers
 	set.allowsByDefault, set.hasAllowList = before.allowsByDefault, before.hasAllowList
 	set.onConnect, set.onPublish = before.onConnect, before.onPublish

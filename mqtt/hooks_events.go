@@ -53,8 +53,15 @@ type ConnectAuthenticator interface {
 // packets.Code, that code is sent to the client. A hook may implement OnACLCheck(*Client, string, bool) bool
 // instead: true is Allow and false is Pass.
 //
-// Denying a filter does not keep its topics from a wider one, such as #. For that, set
-// [Options.CheckACLOnDelivery], or implement [DeliveryChecker]. Serve warns if neither is the case.
+// The hooks are also called each time that a message is about to be sent to a client, with its topic and write set to
+// false, so a subscriber to # receives no denied topic. That is skipped if each of them is a [DeliveryChecker], which is
+// faster. One that overrides the OnACLCheck of an embedded DeliveryChecker does not count, unless it is [FiltersOnly].
+//
+// No lock is held, but the call for a delivery may run on a publisher's goroutine, so it should not block. An error
+// with packets.ErrServerUnavailable disconnects the client and keeps its queue. A denied
+// message is dropped. One from a shared subscription or consumer group goes to another subscriber, which is best effort
+// at QoS 0, and the client is not offered that topic again until it reconnects or [Server.RecheckAccess] is called.
+// With [OrderByClient], the publisher's messages on other topics may overtake the first one that is denied.
 type ACLChecker interface {
 	OnACLCheck(c *Client, topic string, write bool) (Decision, error)
 }

@@ -29,7 +29,8 @@ type hookSet struct {
 	aclCheckers          []func(*Client, string, bool) (Decision, error)
 	allowsByDefault      bool             // allow topics that no ACL checker decides, see HookFuncs.OnConnect
 	hasAllowList         bool             // an ACL checker returns a bool, so it can only list what is allowed
-	checksEachDelivery   bool             // see Options.CheckACLOnDelivery
+	checksEachDelivery   bool             // see needsEachDelivery
+	asksAllOnDelivery    bool             // a hook that needs it is not a custom one, see checkDelivery
 	filterChecker        FilterChecker    // may be nil
 	filterCheckerAt      int              // its index in aclCheckers
 	clientIDReplacer     ClientIDReplacer // may be nil
@@ -37,6 +38,7 @@ type hookSet struct {
 	mounter              Mounter          // may be nil
 	pacers               []Pacer
 	deliveryCheckers     []func(*Client, string) func(string) bool
+	deliveryACL          []func(*Client, string, bool) (Decision, error) // see checkDelivery
 	onAccessDecided      []func(*Client, string, bool, error)
 	onReadmit            []func(*Client) error
 	revocationCheckers   []func(*Client) error

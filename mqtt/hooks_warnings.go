@@ -19,12 +19,12 @@ func (s *Server) reviewAdded(hook any, refusal error) {
 	}
 	s.mu.Unlock()
 	if isRunning && refusal == nil {
-		s.warnAboutHook(s.hooks.Load(), hook)
+		s.warnAboutHook(hook)
 	}
 }
 
-// warnAboutHook warns about one hook of a set that does less than it appears to.
-func (s *Server) warnAboutHook(set *hookSet, hook any) {
+// warnAboutHook warns about a hook that does less than it appears to.
+func (s *Server) warnAboutHook(hook any) {
 	if method := pointerMethod(hook); method != "" {
 		s.log.Warn("hook method is never called", "hook", hookName(hook), "method", method, "cure", "add the hook as a pointer")
 	}
@@ -45,18 +45,12 @@ func (s *Server) warnAboutHook(set *hookSet, hook any) {
 				"cure", "declare it as "+m.signature+", and add the hook as a pointer if the method has a pointer receiver")
 		}
 	}
-	if !set.checksEachDelivery && checksOnlyFilters(hook) {
-		s.log.Warn("a subscriber to a wider filter, such as #, receives the topics that a hook's OnACLCheck denies", "hook", hookName(hook),
-			"cure", "set mqtt.Options.CheckACLOnDelivery, or give the hook an OnDeliveryCheck method, which may return nil if it restricts only publishing")
-	}
 }
 
 // hasMethod reports whether a hook, or a pointer to it, has a method with any signature.
 func hasMethod(hook any, name string) bool {
-	t := reflect.TypeOf(hook)
-	_, ofValue := t.MethodByName(name)
-	_, ofPointer := reflect.PointerTo(t).MethodByName(name)
-	return ofValue || ofPointer
+	_, has := methodOf(reflect.TypeOf(hook), name)
+	return has
 }
 
 // warnAboutHooks warns about sets of hooks that are valid but probably not what their
@@ -76,7 +70,7 @@ func (s *Server) warnAboutHooks() {
 	}
 	allowsAll := slices.IndexFunc(set.hooks, isAllowHook)
 	for i, hook := range set.hooks {
-		s.warnAboutHook(set, hook)
+		s.warnAboutHook(hook)
 		_, listsUsers := hook.(BoolAuthenticator)
 		_, listsTopics := hook.(BoolACLChecker)
 		switch {

@@ -191,9 +191,6 @@ func New(opts *Options) *Server {
 // return them.
 func (s *Server) adoptOptions() {
 	hooks := s.options.Hooks
-	if s.options.CheckACLOnDelivery {
-		hooks = append([]any{CheckEachDelivery{}}, hooks...)
-	}
 	s.pendingListeners = slices.Clone(s.options.Listeners)
 	s.options.Hooks, s.options.Listeners = nil, nil
 	for _, hook := range hooks {

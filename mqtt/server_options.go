@@ -26,16 +26,6 @@ type Options struct {
 	// Capabilities limit what clients may do. Unset fields keep their defaults.
 	Capabilities Capabilities
 
-	// CheckACLOnDelivery also calls the OnACLCheck hooks each time that a message is about to be sent to a client,
-	// with its topic and write set to false. Without it, a client that may subscribe to # receives the topics
-	// that a hook denies, unless the hook is a [DeliveryChecker], which is faster.
-	//
-	// No lock is held, but the call may run on a publisher's goroutine, so it should not block. A denied message is
-	// dropped. One from a shared subscription or consumer group goes to another subscriber, which is best effort
-	// at QoS 0, and the client is not offered that topic again until it reconnects or [Server.RecheckAccess] is called.
-	// With [OrderByClient], the publisher's messages on other topics may overtake the first one that is denied.
-	CheckACLOnDelivery bool
-
 	// Logger receives the server's events. With nil, warnings and errors go to standard error, each kind at most five
 	// times a minute; use [slog.DiscardHandler] for silence. A handler that publishes events on this server must do so
 	// from its own goroutine, because locks may be held.

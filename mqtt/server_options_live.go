@@ -12,7 +12,7 @@ type liveOptions struct {
 // SetOptions changes the limits, timeouts, queue settings and durability of a server at any time. As in New, an unset field
 // selects its default. After an error nothing has changed.
 //
-// It ignores Hooks, CheckACLOnDelivery, Listeners, Logger, Store, Tenants, Lease, WallClock, Version, MessageHistories (see
+// It ignores Hooks, Listeners, Logger, Store, Tenants, Lease, WallClock, Version, MessageHistories (see
 // SetMessageHistories), and the capabilities ExclusiveSubAvailable and DelayedAvailable.
 //
 // Clients stay connected, and keep their subscriptions, Keep Alive and in-flight window. A client learns the capabilities
@@ -24,7 +24,6 @@ func (s *Server) SetOptions(o *Options) error {
 	wanted.Logger, wanted.Store, wanted.Tenants = old.Logger, old.Store, old.Tenants
 	wanted.Lease, wanted.WallClock, wanted.Version, wanted.MessageHistories = old.Lease, old.WallClock, old.Version, old.MessageHistories
 	wanted.Capabilities.ExclusiveSubAvailable, wanted.Capabilities.DelayedAvailable = old.Capabilities.ExclusiveSubAvailable, old.Capabilities.DelayedAvailable
-	wanted.CheckACLOnDelivery = old.CheckACLOnDelivery
 	wanted.copyListenerOptions(o)
 	wanted.TopicDurability = slices.Clone(o.TopicDurability)
 	next, err := wanted.withDefaults()

@@ -62,8 +62,7 @@ func main() {
 	defer stop()
 
 	server := mqtt.New(&mqtt.Options{
-		CheckACLOnDelivery:     true, // OnACLCheck also decides what a wildcard subscription receives
-		SysTopicResendInterval: -1,   // the hook would report $SYS messages too
+		SysTopicResendInterval: -1, // the hook would report $SYS messages too
 	})
 	tcp := listeners.NewTCP("t1", *addr, nil)
 	if err := errors.Join(server.AddHook(shouter{}, nil), server.AddListener(tcp)); err != nil {

@@ -17,6 +17,7 @@ type chain struct {
 	withPassword   []Authenticator // see Order
 	private        Private
 	mayBlock       bool // some source is neither a ledger nor a file
+	wrapsHook      bool // some source is an ACL hook, see FromHook
 
 	// See Options; both may be nil.
 	authenticates func(Source, string) bool
@@ -27,6 +28,10 @@ func newChain(sources []Source) (*chain, error) {
 	c := &chain{sources: sources}
 	for _, s := range sources {
 		c.mayBlock = c.mayBlock || !isLocal(s)
+		if wrapped, ok := s.(wrappedHook); ok {
+			c.wrapsHook = true
+			wrapped.aclHook().isChained.Store(true)
+		}
 		a, authenticates := s.(Authenticator)
 		z, authorizes := s.(Authorizer)
 		switch {

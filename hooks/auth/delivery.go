@@ -86,6 +86,22 @@ func (h *Hook) OnDeliveryCheck(cl *mqtt.Client, filter string) func(topic string
 	}
 }
 
+// AuthorizeDelivery decides on one message, for a server that checks each delivery for the sake of an OnACLCheck hook.
+func (h *Hook) AuthorizeDelivery(cl *mqtt.Client, topic string) (mqtt.Decision, error) {
+	id := h.identity(cl)
+	v, err := h.decide(id, cacheKey{topic, Receive})
+	if isUnavailable(err) { // a source answers that from its cache, but may ask its backend about a subscription
+		v, err = h.decide(id, cacheKey{topic, Subscribe})
+	}
+	switch {
+	case isUnavailable(err):
+		return mqtt.Deny, unavailableError(err)
+	case err != nil, v.Decision == mqtt.Pass && !h.options.PassUndecided:
+		return mqtt.Deny, err
+	}
+	return v.Decision, nil
+}
+
 // deliversAll reports whether a client may receive everything that a filter matches. If not, each message is
 // checked. Unless the rules that allow the filter decide on every message, any source may have to, so all are
 // prepared; the error comes from one that is unavailable.

@@ -47,6 +47,40 @@ func mayReturn(clientID, name string, version packets.Version) *packets.Connect 
 	return pk
 }
 
+// publishersOnly restricts no subscriber, but has no OnDeliveryCheck to say so.
+type publishersOnly struct{}
+
+func (publishersOnly) OnACLCheck(*mqtt.Client, string, bool) (mqtt.Decision, error) {
+	return mqtt.Pass, nil
+}
+
+// Another hook makes the server check each delivery. That is no subscription to its topic, and an outage loses nothing.
+func TestDeliveryBesideAnACLHook(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		source := new(list)
+		s := mqtttest.NewBareServer(t, nil, publishersOnly{}, &configured{o: auth.Options{Sources: []auth.Source{source}, Ledger: everybody()}})
+		for _, name := range []string{"ann", "boss"} {
+			c := mqtttest.Dial(t, s, mayReturn(name, name, packets.V5))
+			wantCode(t, "subscribe", c.Subscribe("a/#", 1), 1)
+			for _, topic := range []string{"a/1", "a/2"} {
+				if err := s.Publish(topic, []byte("x"), false, 1); err != nil {
+					t.Fatal(err)
+				}
+				if topic == "a/1" {
+					wantTopics(t, c, topic)
+					source.fail(errors.New("connection refused"))
+				}
+			}
+			c.ReceiveUntilClosed()
+			source.fail(nil)
+			c = mqtttest.Dial(t, s, mayReturn(name, name, packets.V5))
+			wantTopics(t, c, "a/2")
+			c.Close()
+		}
+	})
+}
+
 // An error of a source drops messages only if it says that it refuses them.
 func TestErrorAboutADelivery(t *testing.T) {
 	t.Parallel()

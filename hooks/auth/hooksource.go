@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -11,8 +13,9 @@ import (
 
 // FromHook turns a hook of package mqtt that authenticates, checks an ACL, or both, into a
 // Source. For methods that return a bool, true is Allow and false is Pass. The hook's Attach
-// and Stop are called with those of the chain; its Init is not. If earlier sources narrow a
-// subscription, its OnACLCheck is also called for deliveries, and must answer immediately.
+// and Stop are called with those of the chain; its Init is not. The chain caches its decisions
+// about publishing. Its OnACLCheck is also called for each delivery, in place of any OnDeliveryCheck.
+// If other sources narrow a subscription, or the Source is wrapped in another, it must answer immediately.
 func FromHook(name string, hook any) (Source, error) {
 	s := &hookSource{name: name, hook: hook}
 	switch h := hook.(type) {
@@ -55,7 +58,18 @@ type hookSource struct {
 	hook         any
 	authenticate func(*mqtt.Client, *packets.Connect) (mqtt.Decision, error)
 	authorize    func(*mqtt.Client, string, bool) (mqtt.Decision, error)
+	isChained    atomic.Bool // a chain has recognized it, and has the server check each delivery
 }
+
+// wrappedHook is a source that FromHook has returned for a hook with OnACLCheck.
+type wrappedHook interface{ aclHook() *hookSource }
+
+func (s aclSource) aclHook() *hookSource { return s.h }
+
+var _ mqtt.ACLChain = (*Hook)(nil)
+
+// WrapsACLChecker reports whether a source from FromHook has an OnACLCheck, which is then called for each delivery.
+func (h *Hook) WrapsACLChecker() bool { return h.chain != nil && h.chain.wrapsHook }
 
 var errNeedsClient = errors.New("this backend can be queried only for connected clients")
 
@@ -101,7 +115,12 @@ func (s aclSource) Authorize(_ context.Context, r *Request) (Verdict, error) {
 		return Verdict{Decision: mqtt.Deny}, errNeedsClient
 	}
 	d, err := s.h.authorize(r.Client, r.Topic, r.Action == Publish)
-	return Verdict{Decision: d, Rule: s.h.name}, err
+	v := Verdict{Decision: d, Rule: s.h.name}
+	if r.Action != Publish {
+		v.Narrower = !s.h.isChained.Load()
+		v.Until = time.Now() // it is not cached
+	}
+	return v, err
 }
 
 // Attach passes the server to the hook.

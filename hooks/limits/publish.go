@@ -111,10 +111,10 @@ func (o *Options) limitsTopics() bool {
 // ID returns the hook's ID.
 func (*topicLimit) ID() string { return "limits-topics" }
 
-var _ mqtt.NoSecrets = (*topicLimit)(nil)
+var _ mqtt.FiltersOnly = (*topicLimit)(nil)
 
-// KeepsNoSecrets implements mqtt.NoSecrets.
-func (*topicLimit) KeepsNoSecrets() {}
+// ChecksOnlyFilters implements mqtt.FiltersOnly.
+func (*topicLimit) ChecksOnlyFilters() {}
 
 // OnACLCheck refuses, or leaves the decision to others.
 func (l *topicLimit) OnACLCheck(_ *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {

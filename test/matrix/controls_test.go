@@ -54,7 +54,7 @@ type control struct {
 	ldap bool
 	// customHook runs the build in testdata/custom.
 	customHook bool
-	// onDelivery has that hook grant wildcard filters, and relies on mqtt.Options.CheckACLOnDelivery.
+	// onDelivery has that hook grant wildcard filters, and have no OnDeliveryCheck.
 	onDelivery bool
 	// edge makes the broker the only data node of a cluster, and connects the clients to an edge node.
 	edge bool

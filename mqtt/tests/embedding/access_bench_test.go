@@ -29,7 +29,7 @@ func (r rules) Init(any) error {
 // BenchmarkAccess measures what access rules cost a message: none, rules that
 // leave the subscribers alone, and rules that deny a part of what they
 // subscribe to, so that deliveries are asked about. The last two cases differ
-// only in Options.CheckACLOnDelivery.
+// only in whether the hook has OnDeliveryCheck.
 func BenchmarkAccess(b *testing.B) {
 	var hundred string
 	for i := range 100 {
@@ -43,8 +43,8 @@ func BenchmarkAccess(b *testing.B) {
 		{"allow-all", nil},
 		{"rules", []any{rules{new(auth.Hook), hundred + "allow clientid * 3 bench/#"}}},
 		{"narrower", []any{rules{new(auth.Hook), hundred + "deny clientid * 2 bench/+/x\nallow clientid * 3 bench/#"}}},
-		{"hook", []any{allow}},
-		{"hook-on-delivery", []any{mqtt.CheckEachDelivery{}, allow}},
+		{"hook", []any{checksDeliveries{allow}}},
+		{"hook-on-delivery", []any{allow}},
 	} {
 		for _, qos := range []byte{0, 1} {
 			b.Run(fmt.Sprintf("%s/qos%d", bc.name, qos), func(b *testing.B) {

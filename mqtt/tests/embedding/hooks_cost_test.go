@@ -30,7 +30,7 @@ func TestHooksAllocateNothingPerMessage(t *testing.T) {
 		testkit.FnTick(func(*mqtt.Stats) {}),
 	}
 	ofMessages := []any{
-		testkit.FnACL(func(*mqtt.Client, string, bool) (mqtt.Decision, error) { return mqtt.Pass, nil }),
+		checksDeliveries{func(*mqtt.Client, string, bool) (mqtt.Decision, error) { return mqtt.Pass, nil }},
 		testkit.FnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) { return p, nil }),
 		testkit.FnPublished(func(*mqtt.Client, *packets.Publish) {}),
 		testkit.FnRouted(func(*mqtt.Client, *packets.Publish, int) {}),

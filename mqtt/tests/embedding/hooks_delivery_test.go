@@ -79,7 +79,7 @@ func TestACLOnDelivery(t *testing.T) {
 func testACLOnDelivery(t *testing.T, way string, qos byte) {
 	var server *mqtttest.Server
 	var denies atomic.Bool
-	sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{CheckACLOnDelivery: true},
+	sc := testkit.NewScenarioWith(t, packets.V5, new(mqtt.Options),
 		readACL(&server, func(_, topic string) bool { return topic != "t/secret" || !denies.Load() }))
 	server = sc.Server
 	publish := func() {
@@ -144,7 +144,7 @@ func testSharedACLOnDelivery(t *testing.T, random *rand.Rand) {
 		qos = max(qos, 1)
 		hooks = append(hooks, &testkit.GroupDeclaration{Name: "g", Options: mqtt.ConsumerGroupOptions{Filter: "t/#", Order: order}})
 	}
-	sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{CheckACLOnDelivery: true}, hooks...)
+	sc := testkit.NewScenarioWith(t, packets.V5, new(mqtt.Options), hooks...)
 	server = sc.Server
 	clients, readable := map[string]*mqtttest.Client{}, map[string]bool{}
 	for i := range subscribers {
@@ -197,43 +197,143 @@ type checksDeliveries struct{ testkit.FnACL }
 
 func (checksDeliveries) OnDeliveryCheck(*mqtt.Client, string) func(string) bool { return nil }
 
-func TestAdviceOnOpenTopics(t *testing.T) {
+type embedsACL struct{ testkit.FnACL }
+
+type onlyForGuest struct{ testkit.FnACL }
+
+func (onlyForGuest) OnlyFor(c *mqtt.Client) bool { return c.ID() == "guest" }
+
+// overridesACL inherits an OnDeliveryCheck that knows nothing of its OnACLCheck.
+type overridesACL struct {
+	checksDeliveries
+	check testkit.FnACL
+}
+
+func (h *overridesACL) OnACLCheck(c *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
+	return h.check(c, topic, write)
+}
+
+// overridesByValue does so with a value receiver, and overridesGeneric in a generic type.
+type overridesByValue struct{ checksDeliveries }
+
+func (overridesByValue) OnACLCheck(c *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
+	return deniesSecret(c, topic, write)
+}
+
+type overridesGeneric[T any] struct{ checksDeliveries }
+
+func (*overridesGeneric[T]) OnACLCheck(c *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
+	return deniesSecret(c, topic, write)
+}
+
+type wrappedSource struct{ auth.Authorizer }
+
+func chainOf(t *testing.T, hook any, wrap bool) *auth.Hook {
+	t.Helper()
+	source, err := auth.FromHook("mine", hook)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if authorizer, ok := source.(auth.Authorizer); ok && wrap {
+		source = wrappedSource{authorizer}
+	}
+	chain, err := auth.New(auth.Options{Sources: []auth.Source{source}, PassUndecided: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return chain
+}
+
+// However a hook is attached, a topic that it denies reaches neither a plain nor a shared subscription.
+func TestACLOnDeliveryForEveryAttachment(t *testing.T) {
 	t.Parallel()
-	const leak = "CheckACLOnDelivery, or give the hook an OnDeliveryCheck"
-	for _, tc := range []struct {
-		name         string
-		hook         any
-		option, late bool
-		want         string
-	}{
-		{name: "only OnACLCheck", hook: notSecret, want: leak},
-		{name: "only the short OnACLCheck", hook: onlyOpen{}, want: leak},
-		{name: "added while serving", hook: notSecret, late: true, want: leak},
-		{name: "with the option", hook: notSecret, option: true},
-		{name: "with OnDeliveryCheck", hook: checksDeliveries{notSecret}},
-		{name: "AllowHook", hook: new(auth.AllowHook)},
-		{name: "refused", hook: misspelledACL{}, want: "AddHook has refused"},
+	for name, wrap := range map[string]func(*testing.T, testkit.FnACL) any{
+		"plain":            func(_ *testing.T, acl testkit.FnACL) any { return acl },
+		"embedded":         func(_ *testing.T, acl testkit.FnACL) any { return embedsACL{acl} },
+		"OnlyFor":          func(_ *testing.T, acl testkit.FnACL) any { return onlyForGuest{acl} },
+		"overridden":       func(_ *testing.T, acl testkit.FnACL) any { return &overridesACL{check: acl} },
+		"by value":         func(*testing.T, testkit.FnACL) any { return &overridesByValue{} },
+		"generic":          func(*testing.T, testkit.FnACL) any { return new(overridesGeneric[int]) },
+		"nested":           func(_ *testing.T, acl testkit.FnACL) any { return struct{ *overridesACL }{&overridesACL{check: acl}} },
+		"FromHook":         func(t *testing.T, acl testkit.FnACL) any { t.Helper(); return chainOf(t, acl, false) },
+		"wrapped FromHook": func(t *testing.T, acl testkit.FnACL) any { t.Helper(); return chainOf(t, acl, true) },
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			var log bytes.Buffer
-			s := mqtt.New(&mqtt.Options{
-				Hooks: []any{mqtt.HookFuncs{OnLogin: annsLogin}}, CheckACLOnDelivery: tc.option,
-				Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
-			})
-			if !tc.late {
-				_ = s.AddHook(tc.hook, nil) // as a careless program does
+		for _, when := range []string{"options", "running", "custom"} {
+			for _, filter := range []string{"t/#", "$share/g/t/#"} {
+				t.Run(fmt.Sprint(name, " ", when, " ", filter), func(t *testing.T) {
+					t.Parallel()
+					synctest.Test(t, func(t *testing.T) { testAttachedACL(t, wrap(t, deniesSecret), when, filter) })
+				})
 			}
-			if err := s.Serve(); err != nil {
-				t.Fatal(err)
+		}
+	}
+}
+
+func deniesSecret(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
+	if topic == "t/secret" {
+		return mqtt.Deny, nil
+	}
+	return mqtt.Allow, nil
+}
+
+func testAttachedACL(t *testing.T, hook any, when, filter string) {
+	options := &mqtt.Options{Hooks: []any{mqtt.HookFuncs{OnLogin: func(*mqtt.Client, string, []byte) bool { return true }}}}
+	switch when {
+	case "options":
+		options.Hooks = append(options.Hooks, hook)
+	case "custom":
+		options.Hooks = append(options.Hooks, mqtt.CustomHooks(true), hook, mqtt.CustomHooks(false))
+	}
+	server := mqtttest.NewBareServer(t, options)
+	c := mqtttest.Dial(t, server, mqtttest.Login("guest", "guest", "welcome"))
+	c.Subscribe(filter, 1)
+	exchange := func() []string {
+		for qos := range byte(2) {
+			for _, name := range []string{"secret", "open"} {
+				if err := server.Publish("t/"+name, []byte(name), false, qos); err != nil {
+					t.Fatal(err)
+				}
 			}
-			if tc.late {
-				_ = s.AddHook(tc.hook, nil)
-			}
-			s.Close()
-			if got := log.String(); !strings.Contains(got, tc.want) || strings.Count(got, "\n") != min(1, len(tc.want)) {
-				t.Errorf("the log has %q, want %q", got, tc.want)
-			}
-		})
+		}
+		return payloadsUntilIdle(c)
+	}
+	if when == "running" {
+		if got := exchange(); len(got) != 4 {
+			t.Fatalf("without the hook: %q", got)
+		}
+		if err := server.AddHook(hook, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := exchange(); !slices.Equal(got, []string{"open", "open"}) {
+		t.Errorf("received %q", got)
+	}
+}
+
+func TestOnDeliveryCheckSavesTheCalls(t *testing.T) {
+	t.Parallel()
+	ledger, err := auth.New(auth.Options{Ledger: new(auth.Ledger)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if mqtttest.NewServer(t, checksDeliveries{notSecret}, struct{ *auth.Hook }{ledger}).DryRun().ChecksEachDelivery() {
+		t.Error("OnACLCheck is called for each delivery")
+	}
+}
+
+func TestWarningAboutRefusedHook(t *testing.T) {
+	t.Parallel()
+	var log bytes.Buffer
+	s := mqtt.New(&mqtt.Options{
+		Hooks:  []any{mqtt.HookFuncs{OnLogin: annsLogin}},
+		Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+	})
+	_ = s.AddHook(misspelledACL{}, nil) // as a careless program does
+	if err := s.Serve(); err != nil {
+		t.Fatal(err)
+	}
+	s.Close()
+	if got := log.String(); !strings.Contains(got, "AddHook has refused") || strings.Count(got, "\n") != 1 {
+		t.Errorf("the log has %q", got)
 	}
 }

@@ -146,7 +146,7 @@ func TestEventsOfASubscription(t *testing.T) {
 		mqtttest.Expect[*packets.Puback](c)
 		synctest.Wait()
 		log.Expect(t, "OnPacketRead c PUBLISH", "OnACLCheck c a/b true", "OnPublish c a/b=x qos 1", "OnSelectSubscribers a/b 1",
-			"OnQosPublish c a/b qos 1 dup false resends 0", "OnPacketEncode c PUBLISH", "OnPacketSent c PUBLISH",
+			"OnQosPublish c a/b qos 1 dup false resends 0", "OnACLCheck c a/b false", "OnPacketEncode c PUBLISH", "OnPacketSent c PUBLISH",
 			"OnPublished c a/b=x qos 1", "OnPacketEncode c PUBACK", "OnPacketSent c PUBACK", "OnPacketProcessed c PUBLISH <nil>")
 		c.Send(&packets.Puback{PacketID: m.PacketID})
 		synctest.Wait()

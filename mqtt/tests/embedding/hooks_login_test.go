@@ -141,7 +141,7 @@ func TestAdviceOnHooks(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			var log bytes.Buffer
-			s := mqtt.New(&mqtt.Options{Hooks: tc.hooks, CheckACLOnDelivery: true, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+			s := mqtt.New(&mqtt.Options{Hooks: tc.hooks, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 			if err := s.Serve(); err != nil {
 				t.Fatal(err)
 			}

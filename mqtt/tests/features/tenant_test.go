@@ -565,8 +565,8 @@ func (mountByUsername) MountPoint(c *mqtt.Client) (string, bool, error) {
 
 func TestMountPoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		acl := testkit.FnACL(func(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
-			if topic == "local" || topic == "v/full" || strings.HasPrefix(topic, "m/") {
+		acl := testkit.FnACL(func(c *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
+			if topic == "local" || topic == "v/full" || strings.HasPrefix(topic, "m/") && c.ID() != "all" {
 				return mqtt.Deny, nil
 			}
 			return mqtt.Allow, nil

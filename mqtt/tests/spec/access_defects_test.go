@@ -23,6 +23,11 @@ func (g *gate) OnACLCheck(cl *mqtt.Client, topic string, write bool) (mqtt.Decis
 	return g.check(cl, topic, write), nil
 }
 
+// fastGate is a gate that decides on deliveries when a client subscribes.
+type fastGate struct{ gate }
+
+func (*fastGate) OnDeliveryCheck(*mqtt.Client, string) func(string) bool { return nil }
+
 // denying refuses to write to a topic and leaves the rest to others.
 func denying(topic string) *gate {
 	return &gate{func(_ *mqtt.Client, asked string, write bool) mqtt.Decision {
@@ -131,12 +136,12 @@ func TestPubackNeverEchoesUserProperties(t *testing.T) {
 func TestAccessIsCheckedOncePerPublishNotPerDelivery(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int64
-	s := mqtttest.NewServer(t, &gate{func(_ *mqtt.Client, topic string, _ bool) mqtt.Decision {
+	s := mqtttest.NewServer(t, &fastGate{gate{func(_ *mqtt.Client, topic string, _ bool) mqtt.Decision {
 		if topic == "t" {
 			asked.Add(1)
 		}
 		return mqtt.Pass
-	}})
+	}}})
 	var subs []*mqtttest.Client
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
 		c := mqtttest.Dial(t, s, mqtttest.Connect(id))

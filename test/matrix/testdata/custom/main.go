@@ -13,7 +13,7 @@ import (
 func main() {
 	hooks := []any{refusal{}}
 	if os.Getenv("MATRIX_ON_DELIVERY") != "" {
-		hooks = []any{topicsOnly{}, mqtt.CheckEachDelivery{}}
+		hooks = []any{topicsOnly{}}
 	}
 	custom.Main(custom.Options{Hooks: func() []any { return append(lookupHooks(), hooks...) }})
 }
@@ -41,9 +41,6 @@ func (topicsOnly) OnACLCheck(c *mqtt.Client, topic string, write bool) bool {
 	}
 	return write || strings.ContainsAny(topic, "+#") || allows(c, topic)
 }
-
-// OnDeliveryCheck is required of a custom build, and withholds nothing.
-func (topicsOnly) OnDeliveryCheck(*mqtt.Client, string) func(string) bool { return nil }
 
 // OnExclusiveCheck keeps the cells' users from holding a filter, which would shut out other subscribers.
 func (topicsOnly) OnExclusiveCheck(c *mqtt.Client, filter string) error {

@@ -10,12 +10,6 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-type deniesOneFilter struct{}
-
-func (deniesOneFilter) OnACLCheck(_ *mqtt.Client, topic string, _ bool) bool {
-	return topic != "secret"
-}
-
 type misnamedHook struct{}
 
 func (misnamedHook) OnPublishing() {}
@@ -44,7 +38,7 @@ func TestOpenChecksCustomHooks(t *testing.T) {
 		return err
 	}
 	for want, hook := range map[string]any{
-		"add OnDeliveryCheck": deniesOneFilter{}, "OnPublishing": misnamedHook{}, "pass a pointer": validHook{}, "is nil": nil,
+		"OnPublishing": misnamedHook{}, "pass a pointer": validHook{}, "is nil": nil,
 	} {
 		if err := open(hook); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%T: got %v, want %q", hook, err, want)

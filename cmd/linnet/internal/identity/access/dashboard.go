@@ -62,6 +62,9 @@ func (r accessRules) OnDeliveryCheck(cl *mqtt.Client, filter string) func(topic 
 	return r.Hook.OnDeliveryCheck(cl, filter)
 }
 
+// ChecksOnlyFilters implements mqtt.FiltersOnly: OnDeliveryCheck makes the same decisions as OnACLCheck.
+func (accessRules) ChecksOnlyFilters() {}
+
 // OnExclusiveCheck asks the sources.
 func (r accessRules) OnExclusiveCheck(cl *mqtt.Client, filter string) error {
 	if isDashboardClient(cl) {
@@ -88,4 +91,7 @@ func (a *policy) withSharePrefixOnly(filter string) string {
 	return (a.server.Prefixes() &^ topics.SharePrefix).ParseFilter(filter).Topic
 }
 
-var _ mqtt.FilterChecker = accessRules{}
+var (
+	_ mqtt.FilterChecker = accessRules{}
+	_ mqtt.FiltersOnly   = accessRules{}
+)
