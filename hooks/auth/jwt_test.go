@@ -46,6 +46,22 @@ func tokenBroker(t testing.TB, o jwt.Options) *broker {
 
 var tokenSecret = []byte("0123456789abcdef0123456789abcdef")
 
+// RFC 7519, 4.1.3.
+func TestTokenWithoutConfiguredAudience(t *testing.T) {
+	t.Parallel()
+	plain := tokenBroker(t, jwt.Options{Secret: tokenSecret})
+	asClaim := tokenBroker(t, jwt.Options{Secret: tokenSecret, Claims: map[string]string{"aud": "mqtt"}})
+	login := func(audience any) *packets.Connect {
+		return user("dev", "ann", sign(t, jose.HS256, tokenSecret, claims{"sub": "ann", "aud": audience}))
+	}
+	for _, audience := range []any{"wiki", []string{"", "wiki"}} {
+		wantCode(t, "no audience", plain.dialRefused(t, "", login(audience)).Connack.Code, packets.ErrBadUsernameOrPassword)
+		wantCode(t, "another audience", asClaim.dialRefused(t, "", login(audience)).Connack.Code, packets.ErrBadUsernameOrPassword)
+	}
+	plain.dial(t, "", login(""))
+	asClaim.dial(t, "", login("mqtt"))
+}
+
 func TestTokens(t *testing.T) {
 	t.Parallel()
 	b := tokenBroker(t, jwt.Options{Secret: tokenSecret, Issuer: "me", Audience: "mqtt", Claims: map[string]string{"device": "%c"}})

@@ -48,8 +48,11 @@ type Options struct {
 
 	// InUsername reads the token from the username instead of the password.
 	InUsername bool
-	// Issuer and Audience must match the token's, unless they are empty.
-	Issuer, Audience string
+	// Issuer must match the token's, unless it is empty.
+	Issuer string
+	// Audience must be among the token's. If it is empty, a token that names an audience is
+	// rejected, as RFC 7519, 4.1.3, requires, unless Claims has a value for aud.
+	Audience string
 	// Claims must have these values, in which %c stands for the ClientID and %u for
 	// the username that the client gives.
 	Claims map[string]string
@@ -208,6 +211,10 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 	if g.refused = registered.Validate(expected); g.refused != nil {
 		return g, ""
 	}
+	if !s.expectsAudience() && strings.Join(registered.Audience, "") != "" {
+		g.refused = fmt.Errorf("the token is for the audience %.100q, but no audience is configured", strings.Join(registered.Audience, ", "))
+		return g, ""
+	}
 	if issued, err := json.Number(textOf(all["iat"])).Float64(); err == nil {
 		g.issued = int64(issued)
 	}
@@ -238,6 +245,12 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 		g.rules, g.refused = s.rulesOf(claim, "jwt "+subject)
 	}
 	return g, subject
+}
+
+// expectsAudience reports whether the options say which value of aud means this broker.
+func (s *Source) expectsAudience() bool {
+	_, isClaim := s.o.Claims["aud"]
+	return isClaim || s.o.Audience != ""
 }
 
 // SignedTenant returns the tenant claim of a client's token if its signature is valid, even if the token is expired or

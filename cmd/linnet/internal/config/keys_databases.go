@@ -90,6 +90,11 @@ type Tokens struct {
 // Given reports whether there is a key for tokens.
 func (t *Tokens) Given() bool { return t.Secret.Given() || t.PublicKeyFile != "" || t.JWKS != "" }
 
+// ExpectsAudience reports whether the settings say which value of the aud claim means this broker.
+func (t *Tokens) ExpectsAudience() bool {
+	return t.Audience != "" || slices.ContainsFunc(t.Claims, func(claim string) bool { return strings.HasPrefix(claim, "aud=") })
+}
+
 func (t *Tokens) keys() Keys {
 	ks := secret("secret", &t.Secret, "Shared secret for verifying HMAC-signed tokens.").with(sameContent)
 	return append(ks, Keys{
@@ -101,7 +106,7 @@ func (t *Tokens) keys() Keys {
 		{"algorithms", Words(&t.Algorithms, "algorithms such as ES256", nil), "Allowed signing algorithms. Default: HS256 with a secret, otherwise RS256 and ES256."},
 		{"token_in", Choice(&t.In, "password", "password", "username"), "CONNECT field that contains the token."},
 		{"issuer", AnyText(&t.Issuer, "", "a string"), "Required value of the iss claim."},
-		{"audience", AnyText(&t.Audience, "", "a string"), "Value that the aud claim must contain."},
+		{"audience", AnyText(&t.Audience, "", "a string"), "Value that the aud claim must contain. Default: tokens that have an aud claim are refused."},
 		{"claims", Words(&t.Claims, "claims such as client_id=%c", pairLike("client_id=%c")), "Required values of other claims. %c stands for the client " +
 			"ID and %u for the username that the client sends."},
 		{"user_claim", AnyText(&t.User, "sub", "a string, or none"), "Claim that is used as the username, regardless of the name that the client " +

@@ -192,6 +192,9 @@ func (im *emqxImporter) importJWT(n *hocon.Node) error {
 			return fmt.Errorf("the claim %s cannot be verified by Linnet; see access.jwt.claims", c)
 		}
 	}
+	if !t.ExpectsAudience() {
+		im.warnAt("access.jwt.audience", "EMQX accepts tokens for any audience, but Linnet refuses a token that has an aud claim until this is set to its value")
+	}
 	return nil
 }
 
