@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 
 	"github.com/linnetmq/linnet/internal/errinfo"
-	"github.com/linnetmq/linnet/internal/loopback"
 	"github.com/linnetmq/linnet/internal/refusals"
 	"github.com/linnetmq/linnet/internal/workerpool"
 	"github.com/linnetmq/linnet/internal/wrongport"
@@ -136,10 +135,6 @@ func (a *acceptor) listen(log *slog.Logger) error {
 	}
 	a.ln, a.steps = ln, steps
 	a.address = boundAddress(ln, a.address)
-	if a.cfg.ProxyProtocol && len(a.cfg.ProxyTrusted) == 0 && !loopback.End(ln.Addr()) {
-		a.log.Warn("trusting PROXY headers from any peer; set ProxyTrusted",
-			"listener", a.id, "address", a.address)
-	}
 	return nil
 }
 

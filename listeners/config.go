@@ -43,8 +43,8 @@ type Config struct {
 	ProxyProtocol bool
 
 	// ProxyTrusted lists the networks whose PROXY headers are trusted; a connection
-	// from elsewhere is closed. An empty list trusts every peer, which is safe only
-	// if nothing but the proxy can reach the listener. Peers without an IP address
+	// from elsewhere is closed. An empty list trusts loopback and private addresses
+	// (RFC 1918 and RFC 4193). Peers without an IP address
 	// (Unix sockets) are always trusted.
 	//
 	// Without ProxyProtocol, the RemoteAddr of a WebSocket from one of these networks is

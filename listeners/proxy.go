@@ -77,7 +77,7 @@ type proxyPolicy struct {
 // LOCAL command), and a *ProxyConn otherwise. The caller has set the timeout as the deadline of conn.
 func (p *proxyPolicy) accept(conn net.Conn, timeout time.Duration) (net.Conn, error) {
 	if !p.trusts(conn.RemoteAddr()) {
-		return nil, errors.New("the peer is not in ProxyTrusted")
+		return nil, errors.New("the peer is not a trusted proxy; list its network in proxy_trusted")
 	}
 	r := &headerReader{conn: conn}
 	r.deadline.Record(time.Now().Add(timeout))
@@ -103,10 +103,14 @@ func (p *proxyPolicy) accept(conn net.Conn, timeout time.Duration) (net.Conn, er
 
 func (p *proxyPolicy) trusts(peer net.Addr) bool {
 	tcp, ok := peer.(*net.TCPAddr)
-	if !ok || len(p.trusted) == 0 {
+	if !ok {
 		return true
 	}
-	return contains(p.trusted, tcp.AddrPort().Addr())
+	addr := tcp.AddrPort().Addr().Unmap()
+	if len(p.trusted) == 0 {
+		return addr.IsLoopback() || addr.IsPrivate()
+	}
+	return contains(p.trusted, addr)
 }
 
 // contains reports whether an address is in one of the networks.

@@ -118,7 +118,7 @@ func TestProxyRefusals(t *testing.T) {
 	}{
 		{"malformed", "PROXY TCP4 a b 1 2\r\n", "not a valid TCP4 address", "0.0.0.0/0"},
 		{"missing", "\x10\x12\x00\x04MQTT\x04\x02\x00\x3c\x00\x06abcdef", "starts with", "0.0.0.0/0"},
-		{"untrusted", proxyLine, "not in ProxyTrusted", "10.0.0.0/8"},
+		{"untrusted", proxyLine, "not a trusted proxy", "10.0.0.0/8"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -152,25 +152,27 @@ func TestProxyProbeIsQuiet(t *testing.T) {
 	}
 }
 
-func TestProxyOpenToTheWorldIsWarnedAbout(t *testing.T) {
+func TestTrustedProxies(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct {
-		name, address string
-		trusted       []netip.Prefix
-		warn          bool
-	}{
-		{"everywhere", ":0", nil, true},
-		{"loopback", "127.0.0.1:0", nil, false},
-		{"trusted", ":0", []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, false},
+	listed := proxyPolicy{trusted: []netip.Prefix{netip.MustParsePrefix("203.0.113.0/24")}}
+	for address, want := range map[string]struct{ byDefault, byList bool }{
+		"127.0.0.1":          {byDefault: true},
+		"::1":                {byDefault: true},
+		"10.1.2.3":           {byDefault: true},
+		"::ffff:192.168.0.9": {byDefault: true},
+		"fd00::1":            {byDefault: true},
+		"203.0.113.5":        {byList: true},
+		"::ffff:203.0.113.5": {byList: true},
+		"100.64.0.1":         {},
+		"2001:db8::1":        {},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			book := newLogBook()
-			start(t, NewTCP("x", tt.address, &Config{ProxyProtocol: true, ProxyTrusted: tt.trusted}), book.logger(), echo)
-			if strings.Contains(book.String(), "set ProxyTrusted") != tt.warn {
-				t.Errorf("log: %s", book)
-			}
-		})
+		peer := net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(address), 1))
+		if got := new(proxyPolicy).trusts(peer); got != want.byDefault {
+			t.Errorf("%s without a list: trusted = %t", address, got)
+		}
+		if got := listed.trusts(peer); got != want.byList {
+			t.Errorf("%s with a list: trusted = %t", address, got)
+		}
 	}
 }
 

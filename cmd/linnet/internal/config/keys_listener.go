@@ -87,8 +87,8 @@ func (l *Listener) buildKeys() Keys {
 		{"proxy_protocol", with(transport|reconnect|gatewayRestart, Boolean(&l.ProxyProtocol, false)), "Require a PROXY protocol header on every connection, and use the address in it as the client's address."},
 		{
 			"proxy_trusted", with(transport|reconnect|gatewayRestart, Words(&l.ProxyTrusted, "networks such as 10.0.0.0/8", validNetwork)),
-			"Networks of trusted proxies. With proxy_protocol, connections from other addresses are closed; if the list is empty, all peers are trusted, which " +
-				"is safe only if nothing but the proxy can reach the listener. On ws and wss listeners without proxy_protocol, the address that these " +
+			"Networks of trusted proxies. With proxy_protocol, connections from other addresses are closed; if the list is empty, loopback and private " +
+				"addresses are trusted. On ws and wss listeners without proxy_protocol, the address that these " +
 				"proxies report in X-Forwarded-For or Forwarded is used as the client's address. WebSocket connections from a loopback address are " +
 				"treated as local only if that address is listed here and no other client address is reported.",
 		},

@@ -165,7 +165,7 @@ func (v *validation) trustedHeaders(t *TrustedHeaders) {
 		v.add("admin.trusted_headers.networks", "list the addresses of the authenticating proxies, as in [10.0.0.5/32]; admin.proxy_trusted does not apply here")
 	}
 	if l := v.c.AdminAt(); l != nil && l.ProxyProtocol && len(l.ProxyTrusted) == 0 {
-		v.add("admin.trusted_headers.networks", "any client could claim one of these addresses in a PROXY header; set proxy_trusted on the listener that the API shares")
+		v.add("admin.trusted_headers.networks", "any client on a private network could claim one of these addresses in a PROXY header; set proxy_trusted on the listener that the API shares")
 	}
 	if t.GroupsSeparator == "" {
 		v.add("admin.trusted_headers.groups_separator", "a separator is required, such as a comma")

@@ -130,7 +130,7 @@ func TestPortsWithoutLeader(t *testing.T) {
 				t.Errorf("%+v: got %q after %s", tt, got, time.Since(began))
 			}
 		}
-		if got := n.ask("ws", "127.0.0.2", "GET /healthz?live", "", nil); !strings.Contains(got, "not in ProxyTrusted") {
+		if got := n.ask("ws", "127.0.0.2", "GET /healthz?live", "", nil); !strings.Contains(got, "not a trusted proxy") {
 			t.Errorf("from an untrusted proxy: got %q", got)
 		}
 		n.links.lostAt = time.Now()
