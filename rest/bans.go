@@ -96,16 +96,14 @@ func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*apitypes.Warni
 	if !b.Until.IsZero() && !b.Until.After(time.Now()) {
 		return nil, huma.Error422UnprocessableEntity("the ban has already expired: set until to a future time, or omit it")
 	}
-	if api.hasTenants && b.ClientID == "" && tenant != nil && *tenant == "" {
+	owner, _ := mqtt.SplitClientID(b.ClientID)
+	if api.hasTenants && owner == "" && tenant != nil && *tenant == "" {
 		return nil, huma.Error422UnprocessableEntity("the field tenant is empty; give it a value, or omit it to ban in all tenants")
 	}
 	b.Created, b.Automatic = time.Time{}, false
 	var warnings []string
-	if api.hasTenants && b.Username != "" && b.Tenant == "" && b.ClientID == "" {
-		warnings = append(warnings, "the ban applies to this username in all tenants; to ban one tenant's user, specify the tenant")
-	}
-	if tenant, _ := mqtt.SplitClientID(b.ClientID); api.hasTenants && b.ClientID != "" && tenant == "" && b.Tenant == "" {
-		warnings = append(warnings, "the ban applies only to an operator's client with this ID; to ban a tenant's client, specify the tenant")
+	if api.hasTenants && owner == "" && b.Tenant == "" && b.ClientID+b.Username != "" {
+		warnings = append(warnings, "the ban applies to this name in all tenants; to confine it to one, specify the tenant")
 	}
 	return Warn(warnings), problemOf(api.bans.Add(b))
 }

@@ -20,6 +20,8 @@ import (
 // Ban blocks clients from connecting. It applies to clients that match all of its criteria. An empty
 // criterion matches everybody; at least one must be set.
 type Ban struct {
+	// ClientID matches in all tenants, unless it is a tenant's full ID or Tenant is set. In an automatic ban,
+	// it is always a full ID.
 	ClientID string `json:"client_id,omitempty"`
 	Username string `json:"username,omitempty"`
 	// Network is an address, or a network such as 10.0.0.0/8.
@@ -194,11 +196,17 @@ func (b *Bans) Find(clientID, username string, addr netip.Addr) (ban Ban, banned
 
 // find is Find, with or without the automatic bans.
 func (b *Bans) find(clientID, username string, addr netip.Addr, automatic bool) (ban Ban, banned bool) {
-	tenant, _ := mqtt.SplitClientID(clientID)
-	if ban, banned = b.findIn("", clientID, username, addr, automatic); banned || tenant == "" {
+	ban, banned = b.findIn("", clientID, username, addr, automatic)
+	tenant, local := mqtt.SplitClientID(clientID)
+	if banned || tenant == "" {
 		return ban, banned
 	}
-	return b.findIn(tenant, clientID, username, addr, automatic)
+	ban, banned = b.findIn(tenant, clientID, username, addr, automatic)
+	other, _ := mqtt.SplitClientID(local)
+	if banned || other != "" || b.server.Load() == nil { // a full ID means one client, and so does any ID without tenants
+		return ban, banned
+	}
+	return b.findIn("", local, username, addr, false) // an automatic ban of this ID is for an operator's client
 }
 
 // findIn searches the bans of one tenant, or those without a tenant.

@@ -36,3 +36,27 @@ func TestTenantsBanSurvivesAStartWithAnotherStore(t *testing.T) {
 		check(s.Close())
 	}
 }
+
+func TestBanOfClientIDWithoutTenant(t *testing.T) {
+	t.Parallel()
+	bans := new(limits.Bans)
+	hook, err := limits.New(limits.Options{Bans: bans})
+	if err != nil {
+		t.Fatal(err)
+	}
+	mqtttest.NewServerWith(t, &mqtt.Options{Tenants: true}, hook)
+	for _, ban := range []limits.Ban{{ClientID: "stolen"}, {ClientID: "@a/one"}, {ClientID: "flaps", Automatic: true}} {
+		if err := bans.Add(ban); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for clientID, want := range map[string]bool{
+		"stolen": true, "@a/stolen": true, "@b/stolen": true,
+		"one": false, "@a/one": true, "@b/one": false, "@b/@a/one": false,
+		"flaps": true, "@a/flaps": false,
+	} {
+		if _, banned := bans.Find(clientID, "", netip.Addr{}); banned != want {
+			t.Errorf("%s: banned = %t", clientID, banned)
+		}
+	}
+}

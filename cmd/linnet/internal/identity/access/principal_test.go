@@ -239,6 +239,17 @@ func TestBanInOneTenant(t *testing.T) {
 	}
 }
 
+func TestBanOfClientIDInAllTenants(t *testing.T) {
+	t.Parallel()
+	b := newConfiguredBroker(t, "listeners: [{id: memory}]\naccess: {jwt: {secret: SECRET}}\ntenants: {enabled: true, from: [jwt], create_on_login: true}", "")
+	c := b.login("fay", currentToken("a"))
+	b.expect("POST /bans", `{"client_id":"fay"}`, "in all tenants")
+	c.ExpectDisconnect(packets.ErrAdministrativeAction)
+	if b.login("fay", currentToken("a")) != nil || b.login("fay", currentToken("b")) != nil {
+		t.Error("the ban does not apply in all tenants")
+	}
+}
+
 func TestDeletedUserBecomesNoOperator(t *testing.T) {
 	t.Parallel()
 	for request, warning := range map[string]string{"DELETE /user-database/users/fay": "remains as a disabled user", "DELETE /tenants/a": ""} {

@@ -240,10 +240,8 @@ func TestTenantsShareNeitherPermissionsNorBans(t *testing.T) {
 	if !mayPublish(first, "for-a/fay") || mayPublish(first, "for-b/fay") || !mayPublish(second, "for-b/fay") {
 		t.Error("a client does not have its own permissions")
 	}
-	for _, id := range []string{"@a/fay", "fay"} {
-		if err := b.bans.Add(limits.Ban{ClientID: id}); err != nil {
-			t.Fatal(err)
-		}
+	if err := b.bans.Add(limits.Ban{ClientID: "@a/fay"}); err != nil {
+		t.Fatal(err)
 	}
 	if login("a") != nil || login("b") == nil {
 		t.Error("bans do not go by the full client ID")
