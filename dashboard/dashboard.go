@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
@@ -33,6 +34,7 @@ type Handler struct {
 	cookie   string // name of the session cookie
 	sessions *sessions
 	oidc     OIDC
+	oneTime  atomic.Pointer[oneTimeLogin] // nil if there is none, or it has been used
 }
 
 // New returns a Handler.

@@ -145,6 +145,25 @@ func TestLogin(t *testing.T) {
 }
 
 // A proxy with a login of its own passes on its password with each request.
+func TestOneTimePassword(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	page, ok := s.Config.Handler.(*dashboard.Handler)
+	if !ok {
+		t.Fatal("the site serves no dashboard")
+	}
+	form := func(username, code string) string { return `{"username":"` + username + `","password":"` + code + `"}` }
+	first, second := s.visitor(), s.visitor()
+	expired := page.OneTimePassword("admin", secret, 0)
+	first.expect(http.StatusUnauthorized, "POST", "/login", form("admin", expired))
+	code := page.OneTimePassword("admin", secret, time.Hour)
+	first.expect(http.StatusUnauthorized, "POST", "/login", form("other", code))
+	first.logIn(code)
+	second.expect(http.StatusUnauthorized, "POST", "/login", form("admin", code))
+	first.expect(http.StatusOK, "GET", "/api/v1/stats", "")
+	second.logIn(secret)
+}
+
 func TestLoginBehindOther(t *testing.T) {
 	s := newSite(t)
 	v := s.visitor()

@@ -67,7 +67,7 @@ func (h *Handler) logIn(w http.ResponseWriter, r *http.Request) {
 		writeProblem(w, http.StatusBadRequest, "the login request must be JSON with username and password: "+err.Error())
 		return
 	}
-	login, err := h.api.LogIn(r, credentials.Username, credentials.Password)
+	login, err := h.authenticate(r, credentials.Username, credentials.Password)
 	if throttled, ok := errors.AsType[*rest.ThrottledError](err); ok {
 		w.Header().Set("Retry-After", strconv.Itoa(int(throttled.Wait/time.Second)+1))
 		writeProblem(w, http.StatusTooManyRequests, err.Error())

@@ -30,8 +30,8 @@ func TestVMFirstRun(t *testing.T) {
 	s.run("docker rmi " + image) // only the tag latest, which the README's commands must provide
 	const built = "mkdir -p bin && ln -s /files/new bin/dist"
 	s.run(strings.NewReplacer("scripts/dist.sh linux/amd64", built, " -it ", " -dit ").Replace(s.manual("README.md", "Linnet", 2)))
-	banner := s.await("docker logs linnet | grep 'new password'")
-	password := regexp.MustCompile(`new password (\w+)`).FindStringSubmatch(banner)[1]
+	banner := s.await("docker logs linnet | grep 'one-time password'")
+	password := regexp.MustCompile(`one-time password (\w+)`).FindStringSubmatch(banner)[1]
 	s.fails("mosquitto_pub -t a -m b", "Connection Refused")
 	s.fails(addCarol, "401")
 	s.run("docker port linnet 8081 | diff - <(echo 127.0.0.1:8081)")

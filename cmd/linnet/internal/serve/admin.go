@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -232,10 +233,12 @@ func (a *admin) Close() error {
 }
 
 // line returns the banner line about the API. A new secret is shown only this once, and only on a terminal,
-// never in a log.
-func (a *admin) line(dataDir string, terminal bool) string {
+// never in a log. A container's terminal is also its log, so it gets a one-time password.
+func (a *admin) line(dataDir string, terminal, inContainer bool) string {
 	secret := "password"
 	switch {
+	case a.secretIsNew && terminal && inContainer:
+		secret = "one-time password " + a.page.OneTimePassword(rest.AdminUser, a.secret, time.Hour) + " for the next hour, permanent one"
 	case a.secretIsNew && terminal:
 		secret = "new password " + a.secret
 	case a.secretIsNew:

@@ -237,7 +237,7 @@ func (s *summary) block() string {
 func announce(cfg *config.Config, srv *mqtt.Server, api *admin, log *logs, out io.Writer, terminal bool) {
 	s := summarize(cfg, srv)
 	if api != nil {
-		s.admin, s.adminURL = api.line(cfg.DataDir, terminal), api.url
+		s.admin, s.adminURL = api.line(cfg.DataDir, terminal, inContainer()), api.url
 	}
 	if log.file != nil {
 		s.logFile = cfg.Log.File
@@ -273,6 +273,13 @@ func announce(cfg *config.Config, srv *mqtt.Server, api *admin, log *logs, out i
 	if s.openFiles > 0 && s.openFiles < lowFileLimit {
 		log.Warn("low open file limit restricts the number of connections", "open_files", s.openFiles, "example", fmt.Sprintf("ulimit -Hn %d", 1<<20))
 	}
+}
+
+// inContainer reports whether the broker runs in its own image, or in another under Docker, Podman or Kubernetes.
+func inContainer() bool {
+	_, docker := os.Stat("/.dockerenv")
+	_, podman := os.Stat("/run/.containerenv")
+	return config.InImage() || docker == nil || podman == nil || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 }
 
 // urlOf returns the URL at which local programs reach a bound listener, the path in it, and whether the listener is
