@@ -22,6 +22,18 @@ var items = []item{
 		text: "a user that is missing from these files for 10 minutes now loses its durable sessions; to lock one out and keep its queue, use a ban",
 	},
 	{
+		release: "0.9", name: "tokens for other services", find: tokensWithoutAudience,
+		text: "a token that has an aud claim is now refused; if your tokens have one, set access.jwt.audience to its value",
+	},
+	{
+		release: "0.9", name: "PROXY headers", find: listenersWithoutTrustedProxies,
+		text: "these listeners now accept connections only from loopback and private addresses; list any other proxy in proxy_trusted",
+	},
+	{
+		release: "0.9", name: "bans of client IDs", find: bansOfLocalClientIDs,
+		text: "these bans now apply in all tenants, not only to operators; remove those that should not, or ban the username instead",
+	},
+	{
 		release: "0.9", name: "shared limits of tenants", find: tenantsFromOldStore,
 		text: "if the tenants were upgraded directly from release 0.4, idle ones now reserve a part of the broker's limits, as on every other broker; " +
 			"raise the limits that one tenant uses almost completely",
