@@ -3,6 +3,7 @@ package mqtt
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"slices"
 	"strings"
 	"time"
 
@@ -144,8 +145,11 @@ func (in *inbound) connect(pk *packets.Connect) error {
 
 // checkConnect runs the checks that need no hook, and assigns a ClientID if the client sent none.
 func (c *Client) checkConnect(pk *packets.Connect) error {
-	capabilities := &c.server.current.Load().Capabilities
+	options := c.server.current.Load()
+	capabilities, versions := &options.Capabilities, options.ListenerVersions[c.listener]
 	switch {
+	case len(versions) > 0 && !slices.Contains(versions, pk.Version):
+		return protocolErrorf(packets.ErrUnsupportedProtocolVersion, "protocol version %d is not allowed on this listener", pk.Version)
 	case byte(pk.Version) < capabilities.MinimumProtocolVersion:
 		return protocolErrorf(packets.ErrUnsupportedProtocolVersion, "protocol version %d is not allowed; the minimum is %d", pk.Version, capabilities.MinimumProtocolVersion)
 	case strings.HasPrefix(pk.ClientID, CollectorPrefix):

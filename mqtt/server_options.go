@@ -134,6 +134,10 @@ type Options struct {
 	// its ID, to 0 or 1.
 	ListenerMaximumQoS map[string]byte
 
+	// ListenerVersions lists the only protocol versions that a listener accepts, by its ID.
+	// Capabilities.MinimumProtocolVersion applies as well.
+	ListenerVersions map[string][]packets.Version
+
 	// Durability specifies how safely data must be written to the Store before it is acknowledged; default
 	// DurabilityFsync.
 	Durability Durability
@@ -375,6 +379,7 @@ func (c *Capabilities) setDefaults() {
 func (o *Options) copyListenerOptions(from *Options) {
 	o.ListenerPacketSize = maps.Clone(from.ListenerPacketSize)
 	o.ListenerMaximumQoS = maps.Clone(from.ListenerMaximumQoS)
+	o.ListenerVersions = maps.Clone(from.ListenerVersions)
 	o.ListenerDurability = maps.Clone(from.ListenerDurability)
 }
 

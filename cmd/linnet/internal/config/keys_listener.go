@@ -111,6 +111,10 @@ func (l *Listener) buildKeys() Keys {
 			"maximum_packet_size", with(neutral, or(Size(&l.PacketSize, 0, 16, MaxPacketSize), &l.PacketSize, "default").defaulting("default")),
 			"Maximum size of a packet from a client of this listener. It defaults to capabilities.maximum_packet_size and cannot exceed that value.",
 		},
+		{
+			"protocol_versions", with(neutral, Words(&l.Versions, "MQTT versions: 3.1, 3.1.1 or 5.0", validProtocolVersion)),
+			"MQTT versions that this listener accepts. capabilities.minimum_protocol_version applies as well. Default: all.",
+		},
 		{"maximum_qos", with(neutral, Number(&l.MaximumQoS, 2, 0, 2)), "Highest QoS for clients of this listener. A lower capabilities.maximum_qos takes precedence."},
 		{
 			"maximum_connections", with(neutral, or(Number(&l.Connections, 0, 1, math.MaxInt32), &l.Connections, "default").defaulting("default")),
@@ -223,6 +227,13 @@ func validMode(text string) error {
 func validALPN(name string) error {
 	if name == "" || len(name) > 255 {
 		return errors.New("a name must be 1 to 255 bytes long")
+	}
+	return nil
+}
+
+func validProtocolVersion(text string) error {
+	if text != "3.1" && text != "3.1.1" && text != "5.0" {
+		return errors.New("use 3.1, 3.1.1 or 5.0")
 	}
 	return nil
 }

@@ -46,13 +46,14 @@ type Listener struct {
 	TCPKeepAlive     time.Duration // 0: no probes
 	Durability       string        // "": as Store says
 	KeepConnections  string
-	PacketSize       uint32 // the largest that a client may send; 0: as Capabilities says
-	MaximumQoS       byte   // if Capabilities does not say less
-	Connections      int    // at a time; 0: as Limits says
-	Connects         Rate   // per address; 0, also for the next two: as Limits says
-	Messages         Rate   // per client
-	Bytes            Rate   // per client
-	UnixMode         string // octal
+	PacketSize       uint32   // the largest that a client may send; 0: as Capabilities says
+	MaximumQoS       byte     // if Capabilities does not say less
+	Versions         []string // of MQTT; none: all that Capabilities allows
+	Connections      int      // at a time; 0: as Limits says
+	Connects         Rate     // per address; 0, also for the next two: as Limits says
+	Messages         Rate     // per client
+	Bytes            Rate     // per client
+	UnixMode         string   // octal
 }
 
 // Certificates are the TLS settings of a listener. The files are PEM.

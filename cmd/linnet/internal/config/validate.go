@@ -184,6 +184,7 @@ func (v *validation) listener(path string, l *Listener) {
 	if l.PacketSize > v.c.Capabilities.MaximumPacketSize {
 		v.add(path+".maximum_packet_size", "must not exceed capabilities.maximum_packet_size; raise that setting too")
 	}
+	v.rejectInapplicable(path+".protocol_versions", len(l.Versions) > 0 && !l.ForClients(), l, "client protocols")
 	v.rejectInapplicable(path+".maximum_qos", l.MaximumQoS != 2 && !l.ForClients(), l, "client protocols")
 	v.rejectInapplicable(path+".maximum_connections", l.Connections != 0 && !l.ForClients(), l, "client protocols")
 	if len(l.ProxyTrusted) > 0 && !l.ProxyProtocol && !l.IsWebSocket() {

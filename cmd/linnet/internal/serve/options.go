@@ -8,6 +8,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // durabilities maps the values used in the configuration to durabilities.
@@ -54,6 +55,7 @@ func ServerOptions(cfg *config.Config, log *slog.Logger) *mqtt.Options {
 		ListenerMaximumQoS: config.OfListeners(cfg, func(l *config.Listener) (byte, bool) {
 			return l.MaximumQoS, l.MaximumQoS < cfg.Capabilities.MaximumQoS
 		}),
+		ListenerVersions:   config.OfListeners(cfg, listenerVersions),
 		TopicDurability:    topicDurabilities(&cfg.Store),
 		MessageHistories:   cfg.MessageHistories(),
 		AnnounceDurability: cfg.Store.Announce,
@@ -154,4 +156,12 @@ func sysSeconds(d time.Duration) int64 {
 		return -1
 	}
 	return int64(d / time.Second)
+}
+
+// listenerVersions returns the MQTT versions to which a listener is restricted, if it is.
+func listenerVersions(l *config.Listener) (versions []packets.Version, restricted bool) {
+	for _, name := range l.Versions {
+		versions = append(versions, packets.Version(protocolVersions[name]))
+	}
+	return versions, versions != nil
 }

@@ -93,11 +93,10 @@ listeners:
   #   # address.
   #   proxy_protocol: false
   #   # Networks of trusted proxies. With proxy_protocol, connections from other addresses are closed; if the
-  #   # list is empty, all peers are trusted, which is safe only if nothing but the proxy can reach the
-  #   # listener. On ws and wss listeners without proxy_protocol, the address that these proxies report in
-  #   # X-Forwarded-For or Forwarded is used as the client's address. WebSocket connections from a loopback
-  #   # address are treated as local only if that address is listed here and no other client address is
-  #   # reported. Allowed: networks such as 10.0.0.0/8.
+  #   # list is empty, loopback and private addresses are trusted. On ws and wss listeners without
+  #   # proxy_protocol, the address that these proxies report in X-Forwarded-For or Forwarded is used as the
+  #   # client's address. WebSocket connections from a loopback address are treated as local only if that
+  #   # address is listed here and no other client address is reported. Allowed: networks such as 10.0.0.0/8.
   #   proxy_trusted: []
   #   # Timeout for each of these steps: the PROXY header, the TLS, QUIC or DTLS handshake, and the WebSocket
   #   # upgrade. Allowed: a duration from 1ms to 1h, such as 10s, 5m or 1h30m.
@@ -117,6 +116,9 @@ listeners:
   #   # capabilities.maximum_packet_size and cannot exceed that value. Allowed: a size from 16B to 268435460B,
   #   # such as 64KiB or 1MiB, or default.
   #   maximum_packet_size: default
+  #   # MQTT versions that this listener accepts. capabilities.minimum_protocol_version applies as well.
+  #   # Default: all. Allowed: MQTT versions: 3.1, 3.1.1 or 5.0.
+  #   protocol_versions: []
   #   # Highest QoS for clients of this listener. A lower capabilities.maximum_qos takes precedence. Allowed:
   #   # an integer from 0 to 2.
   #   maximum_qos: 2
@@ -671,7 +673,7 @@ access:
     token_in: password
     # Required value of the iss claim.
     #issuer: ""
-    # Value that the aud claim must contain.
+    # Value that the aud claim must contain. Default: tokens that have an aud claim are refused.
     #audience: ""
     # Required values of other claims. %c stands for the client ID and %u for the username that the client
     # sends. Allowed: claims such as client_id=%c.

@@ -36,6 +36,7 @@ func (m *mosquittoFile) importListeners() {
 	if m.prefix != "" && !strings.ContainsAny(m.prefix, "*%") {
 		c.Access.ClientIDs = m.prefix + "*"
 	}
+	m.importProtocolVersions()
 	for _, l := range m.listeners {
 		if m.chooseSockets(l); l.protocol == "http_api" {
 			m.api(l)
@@ -44,24 +45,36 @@ func (m *mosquittoFile) importListeners() {
 		}
 	}
 	m.hoistAnonymous()
-	m.importProtocolVersions()
 }
 
-// importProtocolVersions refuses the older versions that no listener accepts. Linnet has one minimum for all listeners.
+// mosquittoVersions are the words of accept_protocol_versions, and their names in Linnet.
+var mosquittoVersions = []struct{ level, name string }{{"3", "3.1"}, {"4", "3.1.1"}, {"5", "5.0"}}
+
+// importProtocolVersions refuses the older versions that no listener accepts.
 func (m *mosquittoFile) importProtocolVersions() {
-	isServed := false
-	for _, v := range []struct{ level, name string }{{"3", "3.1"}, {"4", "3.1.1"}, {"5", "5.0"}} {
+	for _, v := range mosquittoVersions {
 		accepts := func(l *mosquittoListener) bool { return l.protocol != "http_api" && l.accepts(v.level) }
-		if !isServed && slices.ContainsFunc(m.listeners, accepts) {
-			isServed, m.im.Config.Capabilities.MinimumProtocolVersion = true, v.name
-		}
-		for _, l := range m.listeners {
-			if isServed && !l.accepts(v.level) {
-				m.im.warn("listener %s: MQTT %s is accepted in spite of accept_protocol_versions, because Linnet has only capabilities.minimum_protocol_version, "+
-					"which applies to all listeners.", l.name(), v.name)
-			}
+		if slices.ContainsFunc(m.listeners, accepts) {
+			m.im.Config.Capabilities.MinimumProtocolVersion = v.name
+			return
 		}
 	}
+}
+
+// versionNames returns the versions that a listener accepts, or nil if those are all from a minimum on.
+func (l *mosquittoListener) versionNames(minimum string) (names []string) {
+	restricts := false
+	for _, v := range mosquittoVersions {
+		if l.accepts(v.level) {
+			names = append(names, v.name)
+		} else if v.name >= minimum {
+			restricts = true
+		}
+	}
+	if !restricts {
+		return nil
+	}
+	return names
 }
 
 func (l *mosquittoListener) accepts(level string) bool {
@@ -150,6 +163,7 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	out, path := m.im.addListener(config.NewListener("", protocol, address))
 	m.im.Config.Locate(path, l.at)
 	out.Anonymous, out.Connections, out.ProxyProtocol, out.MaximumQoS = rule, l.connections, l.proxy, l.qos
+	out.Versions = l.versionNames(m.im.Config.Capabilities.MinimumProtocolVersion)
 	if m.perListener || len(l.security.filePlugins) > 0 {
 		out.PasswordFile, out.ACLFile = s.passwordFile, s.aclFile
 	}

@@ -317,18 +317,21 @@ func TestMosquittoSparkplugPlugin(t *testing.T) {
 
 func TestMosquittoProtocolVersions(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct{ first, second, minimum, warning string }{
-		{"5", "5", "5.0", ""},
-		{"4, 5", "5,4", "3.1.1", ""},
-		{"3,4,5", "3 4 5", "3.1", ""},
-		{"4,5", "5", "3.1.1", "listener 2: MQTT 3.1.1 is accepted"},
-		{"4", "4,5", "3.1.1", "listener 1: MQTT 5.0 is accepted"},
-		{"v5", "3,4,5", "3.1", "not applied"},
+	for _, tt := range []struct{ first, second, minimum, versions, warning string }{
+		{"5", "5", "5.0", "[] []", ""},
+		{"4, 5", "5,4", "3.1.1", "[] []", ""},
+		{"3,4,5", "3 4 5", "3.1", "[] []", ""},
+		{"4,5", "5", "3.1.1", "[] [5.0]", ""},
+		{"4", "3,5", "3.1", "[3.1.1] [3.1 5.0]", ""},
+		{"v5", "3,4,5", "3.1", "[] []", "not applied"},
 	} {
 		text := fmt.Sprintf("allow_anonymous true\nlistener 1\naccept_protocol_versions %s\nlistener 2\naccept_protocol_versions %s\n", tt.first, tt.second)
 		c, err := Import(Mosquitto, "f", []byte(text))
 		if err != nil {
 			t.Fatal(err)
+		}
+		if got := fmt.Sprint(c.Listeners[0].Versions, c.Listeners[1].Versions); got != tt.versions {
+			t.Errorf("%s and %s: the listeners accept %s", tt.first, tt.second, got)
 		}
 		minimum, warnings := c.Capabilities.MinimumProtocolVersion, strings.Join(c.Imported.Warnings, "\n")
 		if minimum != tt.minimum || !strings.Contains(warnings, tt.warning) || (tt.warning == "") != (warnings == "") {

@@ -30,6 +30,10 @@ var items = []item{
 		text: "these listeners now accept connections only from loopback and private addresses; list any other proxy in proxy_trusted",
 	},
 	{
+		release: "0.9", name: "accept_protocol_versions", find: importedProtocolVersions,
+		text: "these listeners now refuse the MQTT versions that they do not list, as in Mosquitto; add the versions that their clients use",
+	},
+	{
 		release: "0.9", name: "bans of client IDs", find: bansOfLocalClientIDs,
 		text: "these bans now apply in all tenants, not only to operators; remove those that should not, or ban the username instead",
 	},

@@ -45,3 +45,12 @@ func bansOfLocalClientIDs(ctx context.Context, in *Installation) (ids []string, 
 	}
 	return ids, nil
 }
+
+func importedProtocolVersions(_ context.Context, in *Installation) (ids []string, _ error) {
+	for i := range in.Config.Listeners {
+		if l := &in.Config.Listeners[i]; in.Config.Imported != nil && len(l.Versions) > 0 {
+			ids = append(ids, l.ID)
+		}
+	}
+	return ids, nil
+}
