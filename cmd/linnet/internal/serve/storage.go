@@ -134,9 +134,26 @@ func prepareStore(p *plan) startFunc {
 // prepareMigration is the component that migrates the store, whether it is local or the cluster's.
 func prepareMigration(p *plan) startFunc {
 	return func() (running, error) {
+		if err := p.recordLostStore(); err != nil {
+			return running{}, err
+		}
 		p.broker.migrated = migration.Run(p.broker.Server, p.broker.log)
 		return running{}, nil
 	}
+}
+
+// recordLostStore treats a new store in a used data directory as a restore, since it lacks the record of deleted tenants.
+// A cluster's nodes use their directories before there is a store.
+func (p *plan) recordLostStore() error {
+	cfg := p.config
+	if !cfg.Tenants.Enabled || inCluster(cfg) || datadir.LastRelease(cfg.DataDir) == datadir.UnknownRelease || !migration.IsUnrecorded(p.broker.Server) {
+		return nil
+	}
+	p.log.Warn("the data directory was used with another store, so new tenants refuse earlier tokens and certificates", "key", "tenants.accept_old_credentials")
+	if err := datadir.RecordRestore(cfg.DataDir); err != nil {
+		return fmt.Errorf("record the loss of the store: %w", err)
+	}
+	return nil
 }
 
 // prepareStoreStatus is the component that reports on the store, whether it is local or the cluster's.

@@ -9,8 +9,8 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// RestoredFile holds the time of the last restore, in the format of RFC 3339. It tells the broker that the store may lack
-// tenants that existed until then.
+// RestoredFile holds the time of the last restore, salvage or loss of the store, in the format of RFC 3339. It tells the broker
+// that the store may lack tenants that existed until then.
 const RestoredFile = "restored-at"
 
 // RecordRestore writes the current time to RestoredFile, and forgets the release of the previous data.

@@ -57,6 +57,16 @@ func Run(server *mqtt.Server, log *slog.Logger) Record {
 	return m.Record
 }
 
+// IsUnrecorded reports whether a server has a store that Run has never seen, so it is new or from a release up to 0.5.
+func IsUnrecorded(server *mqtt.Server) bool {
+	book := server.Notebook(notebook)
+	if !book.Durable() {
+		return false
+	}
+	value, err := book.Get(recordKey)
+	return value == nil && err == nil
+}
+
 // migration is one run of the steps.
 type migration struct {
 	Record

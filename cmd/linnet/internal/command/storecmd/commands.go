@@ -392,6 +392,9 @@ func (s *storeCommand) salvage(store stores.Offline, data string) error {
 	if err = errors.Join(err, to.Close(), from.Close(), cleanUp()); err != nil {
 		return err
 	}
+	if err := datadir.RecordRestore(data); err != nil { // the record of a deleted tenant may be among the losses
+		return err
+	}
 	_, err = fmt.Fprintf(s.std.Out, "store %s: %d records recovered, %d losses\n", target, stores.CountRecords(copied), lost)
 	return err
 }

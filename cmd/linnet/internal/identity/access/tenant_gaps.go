@@ -87,7 +87,7 @@ func (a *policy) checkGaps(t *mqtt.Tenant, what string, issued time.Time) error 
 		return nil
 	}
 	for _, g := range *gaps {
-		event := "a restore may have removed a tenant with the same name"
+		event := "a restore or the loss of the store may have removed a tenant with the same name"
 		switch {
 		case t != nil && t.CreatedAt().Before(g.Until), !issued.Before(g.Until.Truncate(time.Second)):
 			continue
