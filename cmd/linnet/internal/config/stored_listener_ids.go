@@ -23,8 +23,7 @@ func (all StoredChanges) checkListenerIDs(base *Config) error {
 func (c *Config) ambiguousListener(id, socket string) (found *Listener) {
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
-		_, listed := c.positions[Element(string(ListenerList), i)]
-		positional := (listed || c.Imported != nil) && !c.hasExplicitID(i)
+		positional := c.isPositional(i)
 		switch sameID, sameSocket := l.ID == id, l.socketName() == socket; {
 		case sameID && (sameSocket || !positional):
 			return nil

@@ -25,7 +25,7 @@ func checkConfig(std cli.Streams, name string, environ []string) (*plan, error) 
 	if name == "" {
 		cli.Eprintf(std.Err, "%s\n", describeSource(migrate.FileVariable(environ)))
 	}
-	cfg, replaced, err := asDeployed(migrate.LoadAndValidate(name, environ))
+	cfg, replaced, err := asDeployed(keepListenerIDs(migrate.LoadAndValidate(name, environ)))
 	if err != nil {
 		return nil, err
 	}

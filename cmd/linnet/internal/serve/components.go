@@ -52,6 +52,7 @@ func components() []component {
 		{stage: managementStage, prepare: prepareAlarms, reads: "alarms"}, // collects the alarms of those above
 		{stage: managementStage, prepare: prepareMutes},
 		{stage: managementStage, prepare: prepareAdmin}, // collects their metrics and routes
+		{stage: managementStage, prepare: prepareListenerIDs},
 		{stage: managementStage, prepare: prepareReleaseRecord},
 	}
 }

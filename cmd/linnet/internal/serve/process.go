@@ -87,7 +87,7 @@ func newStarts() *prometheus.CounterVec {
 // reload; it returns the configuration along with an error only if that is from Validate.
 // ready may be nil. It is called each time the broker begins to accept clients, and must not block.
 func Run(ctx context.Context, load func() (*config.Config, error), std cli.Streams, ready func(*slog.Logger)) (err error) {
-	loadEffective := func() (*config.Config, error) { return deferValidation(effective(load())) }
+	loadEffective := func() (*config.Config, error) { return deferValidation(effective(keepListenerIDs(load()))) }
 	p := &process{
 		load: guarded(loadEffective), ready: ready, std: std, starts: newStarts(), systemd: newNotifier(), restarts: make(chan restartRequest, 1),
 		signals: make(chan os.Signal, 2), reloads: make(chan os.Signal, 1),

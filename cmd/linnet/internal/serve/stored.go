@@ -53,6 +53,7 @@ func withResetHint(err error, cfg *config.Config) error {
 // Effective adds the stored changes of a single broker to a configuration, and validates the result. A user without access
 // to the data directory gets the file alone.
 func Effective(cfg *config.Config) (*config.Config, error) {
+	datadir.KeepListenerIDs(cfg)
 	invalid := cfg.Validate()
 	if _, err := datadir.ChangesIn(cfg.DataDir).Load(); errors.Is(err, fs.ErrPermission) {
 		return cfg, invalid

@@ -107,6 +107,7 @@ var table = []Entry{
 
 	// The state and the output of this node.
 	{Name: releaseFile, Flags: Preserved}, // RecordRestore deletes it
+	{Name: listenerIDsFile, Flags: Archived},
 	{Name: ACMEPinsFile},
 	{Name: KnownCAsFile, Flags: Preserved},
 	{Name: CRLFile("*"), Flags: Archived},

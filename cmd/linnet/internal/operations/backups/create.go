@@ -96,6 +96,7 @@ func WriteStopped(ctx context.Context, cfg *config.Config, w io.Writer) (err err
 	if err = cmp.Or(datadir.CheckRestoreFinished(cfg.DataDir), err); err != nil {
 		return err
 	}
+	datadir.KeepListenerIDs(cfg)
 	source := new(archiveSource)
 	if source.config, err = cfg.WithStored(changes, (*config.Config).Validate); err != nil {
 		return err
