@@ -244,12 +244,12 @@ func TestCheckAndStartAgree(t *testing.T) {
 	if err := json.Unmarshal([]byte(config.Schema()), &root); err != nil {
 		t.Fatal(err)
 	}
-	seeds, refused := need.Seeds(t, 4, 12, 1000), 0
+	seeds, refused := need.Seeds(t, 5, 13, 1000), 0
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r, in := rand.New(rand.NewPCG(seed, 0)), newInstallation(t)
 			all := root.settingsOf(in.settings, "")
-			for range 10 {
+			for range min(10, 10*seed) { // most results are invalid, so seed 0 changes nothing
 				s := all[r.IntN(len(all))]
 				before, had := s.in[s.key]
 				in.write(t, s.path+".empty", "") // its own, since a log would fill a file that another setting reads
