@@ -71,8 +71,7 @@ func TestVMPackageUpgrade(t *testing.T) {
 	s.find(alice)
 
 	const add = addCarol + `-u "admin:$(cat /srv/linnet/admin-secret)"`
-	s.fails(add, "409", "linnet users convert")
-	s.run("linnet users convert; " + add + "; systemctl restart linnet; mosquitto_pub -q 1 -t a -m b " + alice)
+	s.run(add + "; linnet users convert; systemctl restart linnet; mosquitto_pub -q 1 -t a -m b " + alice)
 }
 
 // TestVMPackageCluster applies the procedures to the installed service. The other two nodes are plain processes.

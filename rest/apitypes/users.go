@@ -10,8 +10,9 @@ type UserConversion struct {
 
 // User is an entry of the password file.
 type User struct {
-	Username string `json:"username"`
-	Hash     string `json:"hash" doc:"How the password is hashed." example:"argon2id"`
-	ReadOnly bool   `json:"read_only,omitempty" doc:"Whether the user is prohibited from publishing."`
-	ETag     string `json:"etag,omitempty" doc:"The value to send in If-Match when changing the user, including the quotes. It changes when the password changes and when the broker restarts."`
+	Username  string `json:"username"`
+	Hash      string `json:"hash" doc:"How the password is hashed." example:"argon2id"`
+	ReadOnly  bool   `json:"read_only,omitempty" doc:"Whether the user is prohibited from publishing."`
+	DefinedIn string `json:"defined_in,omitempty" doc:"The file and line that define the user, which the API therefore cannot delete." example:"/etc/linnet/users:3"`
+	ETag      string `json:"etag,omitempty" doc:"The value to send in If-Match when changing the user, including the quotes. It changes when the password changes and when the broker restarts."`
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
@@ -57,35 +58,42 @@ func TestConfigurationModelOfUsers(t *testing.T) {
 	s, random := newConfigSite(t, 3, 0o600), rand.New(rand.NewPCG(1, 0))
 	password, hash, err := passwd.NewSecret()
 	s.must(err)
-	var present, deleted []string
+	var present, deleted, ofAPI []string
 	add := func() string {
 		present = append(present, fmt.Sprint("user", len(present)+len(deleted), "x"))
 		return present[len(present)-1]
 	}
+	addByAPI := func() {
+		ofAPI = append(ofAPI, add())
+		s.call(s.nodes[random.IntN(len(s.nodes))], http.MethodPut, "users/"+ofAPI[len(ofAPI)-1], map[string]string{"password": password})
+	}
 	remove := func() string {
-		deleted, present = append(deleted, present[0]), present[1:]
-		return deleted[len(deleted)-1]
+		name := ofAPI[0]
+		ofAPI = ofAPI[1:]
+		deleted = append(deleted, name)
+		present = slices.DeleteFunc(present, func(other string) bool { return other == name })
+		return name
 	}
 	line := func() string { return add() + ":" + hash + "\n" }
 	anyNode := func() *configNode { return s.nodes[random.IntN(len(s.nodes))] }
-	first, deployed := line()+line()+line(), map[*configNode]string{}
+	deployed := line() + line() + line()
 	for _, n := range s.nodes {
-		deployed[n] = first
-		s.write(n, "users", first)
+		s.write(n, "users", deployed)
 		s.write(n, yamlFile, "access: {password_file: users}")
 		s.must(n.launch())
 	}
 	deploy := func(n *configNode, more string) {
 		s.must(n.End())
-		deployed[n] += more
-		s.write(n, "users", deployed[n])
+		deployed += more
+		s.write(n, "users", deployed)
 		s.must(n.launch())
 		s.awaitReady()
-		s.call(n, http.MethodPost, "reload", nil)
+		s.call(n, http.MethodPost, "reload?override=true", nil) // the node may have missed a deployment
 	}
 	s.awaitReady()
+	addByAPI()
 	s.shuffled(random, need.Size(2, 10), []configStep{
-		{"the API adds a user", func() { s.call(anyNode(), http.MethodPut, "users/"+add(), map[string]string{"password": password}) }},
+		{"the API adds a user", addByAPI},
 		{"the API deletes a user", func() { s.set(anyNode(), "users/"+remove(), 0) }},
 		{"deploy another user to one node", func() { deploy(anyNode(), line()) }},
 		{"deploy an unchanged file", func() { deploy(anyNode(), "") }},

@@ -75,7 +75,7 @@ function accountCard(changed) {
       { title: 'Source', kind: 'wide', text: (a) => a.source },
       {
         title: 'Actions', kind: 'number', text: (a) => `${button.hidden} ${a.scopes}`, draw: (a) => !button.hidden && [
-          h('button', { type: 'button', class: 'plain', 'aria-label': `Edit ${a.name}`, onclick: () => edit(a).then(changed) }, 'Edit'),
+          a.source === 'stored' && h('button', { type: 'button', class: 'plain', 'aria-label': `Edit ${a.name}`, onclick: () => edit(a).then(changed) }, 'Edit'),
           h('button', { type: 'button', class: 'plain', 'aria-label': `Delete ${a.name}`, onclick: () => remove(a).then(changed) }, 'Delete'),
         ],
       },

@@ -14,13 +14,12 @@ import { Table } from '../table.js';
 function differenceTable(label, runTime) {
   const name = (/** @type {API.Difference} */ d) => visible([d.id, d.field, d.path && `(${d.path})`].filter(Boolean).join(' '));
   const value = (/** @type {string} */ text) => visible(text || '(not set)');
-  const inFile = (/** @type {API.Difference} */ d) => value(d.file) + (d.restores_login ? '; a revoked login may work again' : '');
   return new Table(/** @type {import('../table.js').Options<API.Difference>} */ ({
     label, key: name,
     columns: [
       { title: 'Setting or entry', text: name, draw: (d) => h('span', { class: 'id' }, name(d)) },
       { title: runTime, text: (d) => value(d.run_time) },
-      { title: 'In the files', text: inFile, draw: (d) => h('span', { class: d.restores_login ? 'bad' : '' }, inFile(d)) },
+      { title: 'In the files', text: (d) => value(d.file) },
     ],
   }));
 }

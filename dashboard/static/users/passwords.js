@@ -21,13 +21,24 @@ export function passwordFile({ signal }) {
       return 'Deleted.';
     });
   };
+  const ban = async (/** @type {API.User} */ user) => {
+    const text = `${visible(user.username)} is defined in ${visible(user.defined_in ?? '')}, so only an edit of that file deletes it. A ban disconnects the user and locks it out at once.`;
+    if (!await ask('Ban this user?', text, 'Ban')) return;
+    attempt(async () => {
+      await send('POST', 'bans', { body: { username: user.username, reason: `defined in ${user.defined_in}` } });
+      return 'Banned.';
+    });
+  };
   const table = new Table(/** @type {import('../table.js').Options<API.User>} */ ({
     label: 'Users', key: (u) => u.username,
     columns: [
       { title: 'User', text: (u) => visible(u.username) }, { title: 'Password hash', kind: 'wide', text: (u) => u.hash },
+      { title: 'Defined in', kind: 'wide', text: (u) => visible(u.defined_in ?? 'the API') },
       { title: 'Read-only', kind: 'wide', text: (u) => u.read_only ? 'yes' : 'no' },
       {
-        title: 'Actions', kind: 'number', text: (u) => u.etag ?? 'x', draw: (u) => [
+        title: 'Actions', kind: 'number', text: (u) => `${u.etag} ${u.defined_in}`, draw: (u) => u.defined_in ? [
+          h('button', { type: 'button', class: 'plain', 'aria-label': `Ban ${u.username}`, onclick: () => ban(u) }, 'Ban'),
+        ] : [
           h('button', { type: 'button', class: 'plain', 'aria-label': `Change password for ${u.username}`, onclick: () => change(u) }, 'Change password'),
           h('button', { type: 'button', class: 'plain', 'aria-label': `Delete ${u.username}`, onclick: () => remove(u) }, 'Delete'),
         ],

@@ -15,12 +15,11 @@ type Drift struct {
 
 // Difference is a setting, entry, user or file that has two values.
 type Difference struct {
-	ID            string `json:"id" doc:"The key of a setting, or a list and a name, as in rules/hot or users/alice."`
-	Field         string `json:"field,omitempty" doc:"The field of the entry."`
-	Path          string `json:"path,omitempty" doc:"The password file or other file that is concerned."`
-	RunTime       string `json:"run_time" doc:"The value in effect, or that of the overridden change. Secrets are replaced with ***, and descriptions are in parentheses."`
-	File          string `json:"file" doc:"The value in the files, in the same form."`
-	RestoresLogin bool   `json:"restores_login,omitempty" doc:"The file has brought back a deleted user or account, or may have brought back a replaced password."`
+	ID      string `json:"id" doc:"The key of a setting, or a list and a name, as in rules/hot or users/alice."`
+	Field   string `json:"field,omitempty" doc:"The field of the entry."`
+	Path    string `json:"path,omitempty" doc:"The password file or other file that is concerned."`
+	RunTime string `json:"run_time" doc:"The value in effect, or that of the overridden change. Secrets are replaced with ***, and descriptions are in parentheses."`
+	File    string `json:"file" doc:"The value in the files, in the same form."`
 }
 
 // Descriptions that a Difference has in place of a value.
@@ -48,17 +47,12 @@ func UnusableFile(id, path string) Drift {
 func (d Drift) IsEmpty() bool { return len(d.Differences)+len(d.Overridden) == 0 }
 
 // NeedsAttention reports whether a pipeline should stop.
-func (d Drift) NeedsAttention() bool { return len(d.Differences)+len(d.RestoredLogins()) > 0 }
+func (d Drift) NeedsAttention() bool { return len(d.Differences) > 0 }
 
 // Plus returns the entries of both. Its lists are not nil.
 func (d Drift) Plus(other Drift) Drift {
 	both := func(a, b []Difference) []Difference { return append(append([]Difference{}, a...), b...) }
 	return Drift{both(d.Differences, other.Differences), both(d.Overridden, other.Overridden)}
-}
-
-// RestoredLogins returns the IDs of the users and accounts whose revocation a file has overridden.
-func (d Drift) RestoredLogins() []string {
-	return DifferenceIDs(slices.DeleteFunc(slices.Clone(d.Overridden), func(o Difference) bool { return !o.RestoresLogin }))
 }
 
 // DifferenceIDs returns each ID once.

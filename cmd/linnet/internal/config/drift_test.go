@@ -70,29 +70,30 @@ func TestExplicitDefaultIsAnEdit(t *testing.T) {
 	}
 }
 
-func TestRestoredLogins(t *testing.T) {
+// A password that the API has replaced, or an account that it has deleted, does not return with a regenerated file.
+func TestRegeneratedFileRestoresNoAccount(t *testing.T) {
 	t.Parallel()
-	const none, old, moved = "admin: {users: []}", "admin: {users: [{name: a, password: old}]}", "admin: {users: [{name: a, password_file: f}]}"
+	const none, old, regenerated = "admin: {users: []}", "admin: {users: [{name: a, password: old}]}", "admin: {users: [{name: a, password: salted}]}"
 	for name, tt := range map[string]struct {
 		change string // "" deletes the account
 		files  []string
-		want   int
+		want   string // the password in effect
 	}{
-		"unchanged file":         {"{name: a, password: new}", []string{old, old}, 0},
-		"moved password":         {"{name: a, password: new}", []string{old, moved}, 1},
-		"another field stays":    {"{name: a, password: new, tenant: t}", []string{old, moved}, 1},
-		"removed account":        {"{name: a, password: new}", []string{old, none}, 0},
-		"rollback":               {"{name: a, password: new}", []string{old, none, old}, 1},
-		"adopted account":        {"{name: a, password: new}", []string{none, moved}, 0},
-		"adopted deletion":       {"", []string{old, none}, 0},
-		"rollback of a deletion": {"", []string{old, none, old}, 1},
+		"unchanged file":        {"{name: a, password: new}", []string{old, old}, "new"},
+		"regenerated file":      {"{name: a, password: new}", []string{old, regenerated, old, regenerated}, "new"},
+		"removed from the file": {"{name: a, password: new}", []string{old, regenerated, none}, ""},
+		"deleted":               {"", []string{old, regenerated, old}, ""},
 	} {
 		c := afterDeployments(t, StoredChange{Key: string(AccountList), Name: "a", Text: tt.change, Deleted: tt.change == ""}, tt.files...)
-		if got := c.DriftFrom(c).RestoredLogins(); len(got) != tt.want {
-			t.Errorf("%s: got %v", name, got)
+		got := ""
+		if len(c.Admin.Users) > 0 {
+			got = c.Admin.Users[0].Password.Inline()
+		}
+		if _, conflicts := c.AccountDefinedAt("a"); got != tt.want || conflicts != (got != "") {
+			t.Errorf("%s: the password is %q, want %q; conflicts: %t", name, got, tt.want, conflicts)
 		}
 		if d := parsedForDrift(t, string(c.Text()), c.WithoutOverridden()).DriftFrom(c); !d.IsEmpty() {
-			t.Errorf("%s: accepting it leaves %v", name, d)
+			t.Errorf("%s: accepting the overridden changes leaves %v", name, d)
 		}
 	}
 }

@@ -15,9 +15,6 @@ func (d Drift) Text(limit int) string {
 		}
 		for _, e := range list[:min(limit, len(list))] {
 			line := e.name() + ": " + fmt.Sprintf(format, cmp.Or(e.RunTime, "(not set)"), cmp.Or(e.File, "(not set)"))
-			if e.RestoresLogin {
-				line += "; a revoked login may work again"
-			}
 			b.WriteString("  " + printable(line) + "\n")
 		}
 		if len(list) > limit {

@@ -69,12 +69,20 @@ func offline(f func(b *singleBroker)) modelEvent {
 	return func(b *singleBroker) StoredChanges { f(b); return nil }
 }
 
+// regeneratePassword gives the file another hash. That may be the old password with a new salt, so the API's password stays.
+func regeneratePassword(b *singleBroker) {
+	b.file.password ^= 1
+	if isOfAPI := b.want.password == 2; !isOfAPI {
+		b.want.password = b.file.password
+	}
+}
+
 var accountEvents = map[string]modelEvent{
 	"restart":              offline(func(*singleBroker) {}),
 	"API password":         callAPI(func(s *modelSettings) { s.password = 2 }),
 	"API scope":            callAPI(func(s *modelSettings) { s.scope = 2 }),
 	"API deletes":          callAPI(func(s *modelSettings) { s.noAccount = true }),
-	"file password":        offline(func(b *singleBroker) { b.file.password ^= 1; b.want.password = b.file.password }),
+	"file password":        offline(regeneratePassword),
 	"file scope":           offline(func(b *singleBroker) { b.file.scope ^= 1; b.want.scope = b.file.scope }),
 	"file adds or deletes": offline(func(b *singleBroker) { b.file.noAccount = !b.file.noAccount; b.want = b.file }),
 	"restore an archive": offline(func(b *singleBroker) {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -50,7 +51,9 @@ func (all StoredChanges) reconcile(base *Config) (next StoredChanges) {
 // withoutEditedFields returns what remains of a change, now that its unit in c has another digest.
 func (c *Config) withoutEditedFields(s StoredChange, digest string) StoredChange {
 	remaining := c.fieldDigests(&s)
-	maps.DeleteFunc(remaining, func(field, now string) bool { return now != s.Fields[field] })
+	maps.DeleteFunc(remaining, func(field, now string) bool {
+		return now != s.Fields[field] && !s.ownsPassword(field)
+	})
 	if s.Superseded = len(remaining) == 0 || digest == ""; s.Superseded {
 		return s
 	}
@@ -140,4 +143,23 @@ func sensitiveFields(keys Keys) (address, credential map[string]bool) {
 		}
 	})
 	return address, credential
+}
+
+// ownsPassword reports whether a field is the password of an account. No edit of the file overrides a change of that, because the
+// old password with a new salt looks like an edit.
+func (s *StoredChange) ownsPassword(field string) bool {
+	return List(s.Key) == AccountList && field == "password" && s.Fields[field] != ""
+}
+
+// AccountDefinedAt returns the file and line, or the variable, that defines an account, or "" if it belongs to the API. conflicts
+// means that the API has another password for it, which applies.
+func (c *Config) AccountDefinedAt(name string) (place string, conflicts bool) {
+	base := c.WithoutStored()
+	i := slices.Index(AccountList.Names(base), name)
+	if i < 0 {
+		return "", false
+	}
+	j := c.Stored().index(string(AccountList), name)
+	conflicts = j >= 0 && !c.Stored()[j].Superseded && c.Stored()[j].ownsPassword("password")
+	return cmp.Or(base.positions[Element(string(AccountList), i)+".name"].String(), "the configuration"), conflicts
 }

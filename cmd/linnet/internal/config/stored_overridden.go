@@ -17,11 +17,7 @@ func (c *Config) OverriddenChanges() (all []Difference) {
 				found = append(found, Difference{ID: s.ID(), Field: field, RunTime: valueChanged, File: cmp.Or(values[field].shown, "(as in the file)")})
 			}
 		}
-		wasAccountOfFile := List(s.Key) == AccountList && s.Base != ""
-		for _, d := range found {
-			d.RestoresLogin = wasAccountOfFile && (s.Deleted || fieldOf(d.Field) == "password")
-			all = append(all, d)
-		}
+		all = append(all, found...)
 	}
 	return hideExpanded(all, c.tagged)
 }

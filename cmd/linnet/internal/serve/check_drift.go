@@ -9,6 +9,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/access"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
 )
 
@@ -44,10 +45,11 @@ func previewDifferences(cfg *config.Config) (d config.Drift, err error) {
 	case cfg.Cluster.IsEdge():
 		return d, nil
 	case inCluster(cfg) && datadir.Exists(cfg.DataDir, datadir.ClusterDir):
-		return replica.Preview(cfg, checkLists)
+		d, err = replica.Preview(cfg, checkLists)
+		return d.Plus(access.CompareAPIUsers(cfg)), err
 	}
 	d, err = revisions.PreviewAccessFiles(cfg)
-	return cfg.DriftFrom(cfg.WithoutStored()).Plus(d), err
+	return cfg.DriftFrom(cfg.WithoutStored()).Plus(d).Plus(access.CompareAPIUsers(cfg)), err
 }
 
 // CheckOptions select how a check reports the list of differences.

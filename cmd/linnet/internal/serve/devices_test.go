@@ -27,6 +27,7 @@ func TestListAndWhyShowTheSameFacts(t *testing.T) {
 		s.call(why+"d0&publisher=d1", "", `the publisher was denied \"secret/1\"`)
 		s.call(why+"d0&publisher=d9", "", "has not returned")
 		s.call(why+"d9", "", "has not returned")
+		s.moveToAPI("d9")
 		s.call("DELETE /users/d9", "", "204")
 		s.call(problems, "", `"total":2`)
 		s.call(why+"d9", "", "Access removed")
@@ -38,6 +39,7 @@ func TestRetiringLocksOutNoOtherClientUnasked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const retire, deletion = "POST /clients/durable/retirement", `{"user":"delete","username":"app"`
 		s := newSite(t, "")
+		s.moveToAPI("app")
 		s.call("GET /clients/durable/retirement", "", "404")
 		s.app("durable")
 		s.login(50, "impostor", "app", "guess")

@@ -5,22 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/access"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
-	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // trackedFiles are the password files and other access files of a single broker or of a cluster.
 type trackedFiles interface {
 	Compare(inEffect *config.Config) config.Drift
-	Overridden() []config.Difference
-	ForgetOverridden() error
 }
 
 // changesError means that a configuration file was parsed, but is not usable along with the run-time changes.
@@ -49,12 +44,13 @@ func loadDeployed(load func() (*config.Config, error), inEffect *config.Config) 
 // compareWithFiles returns the list of differences for a running node.
 func compareWithFiles(inEffect *config.Config, load func() (*config.Config, error), files trackedFiles) config.Drift {
 	deployed, err := loadDeployed(load, inEffect)
+	ofFiles := files.Compare(inEffect).Plus(access.CompareAPIUsers(inEffect))
 	if err != nil { // a reload and the check report it
 		d := config.UnusableFile("configuration", inEffect.SourceFile())
 		d.Overridden = inEffect.OverriddenChanges()
-		return d.Plus(files.Compare(inEffect))
+		return d.Plus(ofFiles)
 	}
-	return inEffect.DriftFrom(deployed).Plus(files.Compare(inEffect))
+	return inEffect.DriftFrom(deployed).Plus(ofFiles)
 }
 
 // differences compares with the files of the node that has received a request. For an edge node, those are the leader's.
@@ -89,7 +85,7 @@ func (r *reloader) pendingOnLeader() config.Drift {
 	return config.Drift{Differences: pending}
 }
 
-// maxNamed limits the IDs in a log line or an alarm.
+// maxNamed limits the IDs in a log line.
 const maxNamed = 50
 
 func someOf(ids []string) string {
@@ -99,10 +95,24 @@ func someOf(ids []string) string {
 	return strings.Join(ids, ", ")
 }
 
+// accountConflicts describes the passwords in the configuration file that have no effect.
+func accountConflicts(cfg *config.Config) (all []string) {
+	for _, name := range config.AccountList.Names(cfg) {
+		if place, conflicts := cfg.AccountDefinedAt(name); conflicts {
+			all = append(all, fmt.Sprintf(`%s: this password has no effect, because the API has changed it; `+
+				`put the current one there, and run "linnet config reset %s/%s"`, place, config.AccountList, name))
+		}
+	}
+	return all
+}
+
 // logDifferences follows a start or a reload. The caller holds mu.
 func (r *reloader) logDifferences() {
 	if r.files == nil || r.load == nil { // the broker has no management stage, or no source to compare with
 		return
+	}
+	for _, conflict := range accountConflicts(r.current) {
+		r.logs.Error("an account is defined twice", "err", conflict)
 	}
 	d := compareWithFiles(r.current, r.load, r.files)
 	if len(d.Differences) > 0 {
@@ -111,25 +121,6 @@ func (r *reloader) logDifferences() {
 	if len(d.Overridden) > 0 {
 		r.logs.Warn("the files override run-time changes; see linnet config diff", "changes", someOf(config.DifferenceIDs(d.Overridden)))
 	}
-}
-
-// loginMonitor raises the alarm about revoked logins, without waiting for a reload to finish.
-type loginMonitor struct {
-	files    trackedFiles
-	settings atomic.Pointer[[]config.Difference] // the overridden changes of the configuration in effect
-}
-
-func (m *loginMonitor) use(cfg *config.Config) { m.settings.Store(new(cfg.OverriddenChanges())) }
-
-func (m *loginMonitor) alarms() []apitypes.Alarm {
-	ids := config.Drift{Overridden: slices.Concat(*m.settings.Load(), m.files.Overridden())}.RestoredLogins()
-	if len(ids) == 0 {
-		return nil
-	}
-	return []apitypes.Alarm{{
-		Name: "login_restored", Text: "a file has overridden a deletion or a password change, so a revoked login may work again: " + someOf(ids),
-		Help: "remove the login from the deployed file, or revoke it again; if the file is right, run linnet config reset --overridden",
-	}}
 }
 
 // prepareDifferences is the component that compares the configuration with the deployed files, and resets it to them.
@@ -141,14 +132,9 @@ func prepareDifferences(p *plan) startFunc {
 		} else {
 			r.files = p.broker.access.Histories()
 		}
-		m := &loginMonitor{files: r.files}
-		m.use(p.config)
+		r.clearUsers = p.broker.access.ClearAPIUsers
 		api := configapi.DeployedFiles{Current: r.config, Compare: r.differences, Reset: replica.PassBackReset(r.resetToFiles), AcceptOverridden: r.acceptOverridden}
-		return running{
-			reload: committing(func(next *config.Config) (func(), error) { return func() { m.use(next) }, nil }),
-			alarms: []alarms.Source{m.alarms},
-			manage: api.Manage,
-		}, nil
+		return running{manage: api.Manage}, nil
 	}
 }
 

@@ -17,7 +17,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
@@ -250,4 +252,14 @@ func (s *site) expectAlarms(want string) {
 	if slices.Sort(names); strings.Join(slices.Compact(names), " ") != want {
 		s.Errorf("alarms: %+v, want %q", active, want)
 	}
+}
+
+// moveToAPI makes a user of the password file the API's only user, with the same password.
+func (s *site) moveToAPI(name string) {
+	path := filepath.Join(s.dir, "users")
+	hashes, err := passwd.Hashes(path)
+	s.check(err)
+	s.write(datadir.APIUsersFile, name+":"+hashes[name]+"\n")
+	s.check(passwd.Delete(path, name))
+	s.broker.access.ReloadPasswords()
 }

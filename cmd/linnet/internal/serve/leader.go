@@ -9,7 +9,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
-	"github.com/linnetmq/linnet/rest"
 )
 
 // prepareClusterNode is the component of a node's settings and certificates. The node itself outlives an instance, so
@@ -47,20 +46,21 @@ func prepareLeader(p *plan) startFunc {
 	}
 	return func() (running, error) {
 		node.Committed.Use(p.config)
+		users := node.Committed.SharedUsers(p.env.files, p.broker.access)
+		p.broker.access.SaveUsersWith(users.Save)
+		users.Move()
 		return running{
 			serve: func() func() {
 				node.Committed.OnProposal(p.reload.applyProposal)
 				stopWatch, stopShed := node.Watch(p.log.Logger), node.Shed(p.reload.config, p.broker.Server, p.log.Logger)
-				return func() { stopShed(); stopWatch() }
+				stopMoving := users.KeepMoving()
+				return func() { stopMoving(); stopShed(); stopWatch() }
 			},
 			quiesce: node.Committed.StopLeading,
 			reload:  committing(func(next *config.Config) (func(), error) { return func() { node.Committed.Use(next) }, nil }),
 			stop:    neverFails(p.env.files.Lead(p.reload.config, CheckFiles)),
 			alarms:  []alarms.Source{node.Alarms}, metrics: []prometheus.Collector{node},
-			manage: func(o *rest.Options) {
-				p.env.files.Manage(o)
-				node.Committed.Manage(o, p.broker.access.ReloadPasswords)
-			},
+			manage: p.env.files.Manage,
 		}, nil
 	}
 }

@@ -27,6 +27,7 @@ type reloader struct {
 	logs       *logs
 	changes    changeStore
 	files      trackedFiles // set by prepareDifferences
+	clearUsers func() error // likewise; deletes the users that the API has added to the password file
 	process    *process
 	metrics    *reloadMetrics
 	server     *mqtt.Server                                 // set by prepareStoredChanges
@@ -161,9 +162,8 @@ func (r *reloader) reloadLocked() (done apitypes.Reloaded, err error) {
 	return done, err
 }
 
-// switchTo applies the settings of next that need no restart. save runs first, once all components are prepared. The
-// caller holds mu.
-func (r *reloader) switchTo(next *config.Config, save ...reloadFunc) (done apitypes.Reloaded, err error) {
+// switchTo applies the settings of next that need no restart. The caller holds mu.
+func (r *reloader) switchTo(next *config.Config) (done apitypes.Reloaded, err error) {
 	if err := r.current.CheckStoredStayActive(next); err != nil {
 		return done, err
 	}
@@ -194,7 +194,7 @@ func (r *reloader) switchTo(next *config.Config, save ...reloadFunc) (done apity
 		}
 	}
 	r.changed = done.Changed
-	if done.Warnings, err = r.apply(next, save); err != nil {
+	if done.Warnings, err = r.apply(next); err != nil {
 		return apitypes.Reloaded{}, err
 	}
 	if done.Warnings != nil {
@@ -213,8 +213,8 @@ func (r *reloader) replaced() *config.Config {
 }
 
 // apply changes all components or none. The caller holds mu.
-func (r *reloader) apply(next *config.Config, save []reloadFunc) (warnings []string, err error) {
-	all := slices.Concat([]reloadFunc{r.saveStored}, save, r.components)
+func (r *reloader) apply(next *config.Config) (warnings []string, err error) {
+	all := slices.Concat([]reloadFunc{r.saveStored}, r.components)
 	changes, errs := make([]change, len(all)), make([]error, len(all))
 	defer release(changes)
 	for i, prepare := range all {

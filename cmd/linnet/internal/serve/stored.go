@@ -235,6 +235,7 @@ func (m *storedMonitor) collectors() (all []prometheus.Collector) {
 // prepareStoredChanges is the component that changes settings and accounts through the API, and reports on stored changes.
 func prepareStoredChanges(p *plan) startFunc {
 	p.inspect(func() {
+		p.warnings = append(p.warnings, accountConflicts(p.config)...)
 		for _, s := range p.config.StoredStatus() {
 			switch s.State {
 			case config.StateActive:

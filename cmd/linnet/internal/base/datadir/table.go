@@ -1,11 +1,14 @@
 package datadir
 
 import (
+	"errors"
+	"io/fs"
 	"iter"
 	"path"
 	"path/filepath"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/hooks/limits"
 	"github.com/linnetmq/linnet/listeners/tlsconf"
 	"github.com/linnetmq/linnet/rest"
@@ -30,10 +33,11 @@ const (
 	KnownCAsFile     = "known-cas.pem" // the certificates of the CAs that the store has had
 	AuditFile        = "audit.log"
 	BansFile         = "bans.json"
+	APIUsersFile     = "api-users"         // a password file with the users that the API has added to access.password_file
 	LedgerMarkerFile = "ledger-with-rules" // names the ledger that has, or had, ACL rules
 	ListsFile        = "config-lists.json" // left by a cluster node of release 0.4
 
-	// A single broker's records of what was deployed in its files, and of what the API has changed there.
+	// A single broker's records of the last good versions of its files.
 	ConfigHistoryFile = "config-history.json"
 	AccessHistoryFile = "access-history.json"
 
@@ -44,6 +48,9 @@ const (
 	URLFile         = "admin-url"         // where the management API of the running broker is
 	CertificateFile = "admin-certificate" // holds the path of the API's certificate, so that commands can trust it
 )
+
+// NoAPIUsers is the content of APIUsersFile in a cluster whose API has never added a user.
+const NoAPIUsers = "# no users\n"
 
 // CRLFile returns the name of the file with the newest revocation lists that a listener has had. The ID must be
 // escaped for use in a file name.
@@ -89,6 +96,7 @@ var table = []Entry{
 	{Name: SecretFile, Flags: Private | Replicated | Removable | Archived | Login, validate: opens(readSecret)},
 	{Name: TicketsFile, Flags: Private | Replicated | Removable, validate: tlsconf.CheckTickets},
 	{Name: ACMEFile, Flags: Private | Replicated | Removable | Archived}, // package acme validates it
+	{Name: APIUsersFile, Flags: Private | Replicated | BackedUp | Archived | Checked, Empty: NoAPIUsers, validate: opens(readAPIUsers)},
 	{Name: LedgerMarkerFile, Flags: Replicated | Archived},
 	{Name: ChangesFile, Flags: Private | Archived, validate: opens(readChanges)},
 	{Name: damagedChangesFile},
@@ -179,4 +187,12 @@ func (e Entry) Validate(file string) error {
 		return nil
 	}
 	return e.validate(file)
+}
+
+func readAPIUsers(path string) ([]passwd.Entry, error) {
+	users, err := passwd.List(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return users, err
 }

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"maps"
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 // Revision is one content of a file. The digest of the settings omits what may differ between nodes.
@@ -46,7 +46,7 @@ const (
 // The reasons for Invalid.
 var (
 	ErrMissedCommit = errors.New("it was edited from a version that is not the current one")
-	errUntracked    = errors.New("it may lack the changes that the API made to users under release 0.5")
+	errNotMoved     = errors.New("the users that the API has changed in it must be moved first, once all data nodes are upgraded")
 	ErrEmptied      = errors.New("it has become empty")
 )
 
@@ -58,41 +58,36 @@ func (p Part) Decide(name string, f Proposed, version uint64) (Part, Verdict, er
 	case !p.IsNew(f.Digest, f.Since):
 		return p, Behind, nil
 	case f.Base == nil, p.Digest == "":
-		p.Displaced = p.displacedBy(f.Content)
-		p.Deployed, p.Shadowed, p.ByHand, p.Managed = f.Digest, nil, nil, p.Managed || StampOf(f.Content) != ""
+		p.managedUsers = managedUsers{}
 		return p.With(f.Digest, f.Content, version), New, nil
-	case f.Digest == f.Base.Digest, f.Since < p.Replaced[f.editID()]:
+	case f.Digest == f.Base.Digest, f.Since < p.Replaced[f.editID()], p.Managed && f.Digest == p.Deployed:
 		return p, Behind, nil
 	}
-	next := p
-	merged, err := next.merge(name, f, version)
+	merged, err := p.merge(name, f)
 	switch {
 	case err != nil:
 		return p, Invalid, err
-	case merged.Digest == p.Digest && maps.Equal(next.Shadowed, p.Shadowed):
+	case merged.Digest == p.Digest:
 		return p, Included, nil
-	case StampOf(f.Content) == "":
-		next.Deployed = f.Digest
 	}
-	if next = next.With(merged.Digest, merged.Content, version); merged.Digest != f.Digest {
+	next := p.With(merged.Digest, merged.Content, version)
+	if merged.Digest != f.Digest {
 		next.Replaced[f.editID()] = version
 	}
 	return next, New, nil
 }
 
-// merge returns the part's content with the edits of a file.
-func (p *Part) merge(name string, f Proposed, version uint64) (Revision, error) {
+// merge returns the part's content with the edits of a file. Only the settings are ever combined.
+func (p Part) merge(name string, f Proposed) (Revision, error) {
 	switch {
-	case isBlank(f.Content) && f.Digest != f.Base.Digest && p.hasEntries(name):
+	case p.isEmptiedBy(name, f.Content):
 		return Revision{}, ErrEmptied
-	case p.MayRevertAPI(f.Revision):
-		return Revision{}, errUntracked
+	case p.Managed:
+		return Revision{}, errNotMoved
+	case f.Base.Digest == p.Digest, p.isUnchangedSince(p.MovedAt):
+		return f.Revision, nil
 	case f.Base.Digest == "":
 		return Revision{}, ErrMissedCommit
-	case isPasswordFile(name):
-		return p.mergeUsers(f.Base.Content, f.Content, version), nil
-	case f.Base.Digest == p.Digest:
-		return f.Revision, nil
 	case name == Settings:
 		merged, err := config.MergeSettings(f.Base.Content, f.Content, p.Content)
 		if err != nil {
@@ -102,20 +97,36 @@ func (p *Part) merge(name string, f Proposed, version uint64) (Revision, error) 
 	case strings.HasSuffix(name, ".crl_file"), strings.HasPrefix(name, "access.jwt."): // a key is one value, and validation refuses an older CRL
 		return f.Revision, nil
 	}
-	return Revision{}, ErrMissedCommit // the order of ACL rules matters
+	return Revision{}, ErrMissedCommit // it may have a user or a rule that was removed meanwhile
 }
 
 func isBlank(content []byte) bool { return len(bytes.TrimSpace(content)) == 0 }
 
-// hasEntries reports whether an empty file would lose anything. Other tools leave one when they delete the only user.
-func (p *Part) hasEntries(name string) bool {
+func isPasswordFile(name string) bool { return strings.HasSuffix(name, ".password_file") }
+
+// isEmptiedBy reports whether a content is empty, and would lose anything. Other tools leave such a file when they delete the only user.
+func (p Part) isEmptiedBy(name string, content []byte) bool {
 	switch {
+	case !isBlank(content), isBlank(p.Content):
+		return false
 	case isPasswordFile(name):
-		return len(parseUsers(p.Content).lines) > 1
+		return len(entriesOf(p.Content)) > 1
 	case strings.HasSuffix(name, ".acl_file"):
-		return len(parseUsers(p.Content).lines) > 0
+		return len(entriesOf(p.Content)) > 0
 	}
 	return true
+}
+
+// entriesOf returns the lines other than comments, by the text before their first colon.
+func entriesOf(content []byte) map[string]string {
+	entries := map[string]string{}
+	for line := range strings.Lines(string(textfile.Lines(content))) {
+		if !strings.HasPrefix(line, "#") && strings.TrimSpace(line) != "" {
+			name, _, _ := strings.Cut(line, ":")
+			entries[name] += strings.TrimSuffix(line, "\n") + "\n"
+		}
+	}
+	return entries
 }
 
 // SettingsOf returns the settings that a cluster commits.
@@ -129,55 +140,20 @@ type OwnFile struct {
 	Since uint64 `json:"since"` // the committed version when the node first saw this content
 	// Base is the last revision whose edits the cluster has. It is nil until there is one.
 	Base *Revision `json:"base,omitempty"`
-	// Unstamped is the last Base of a password file that the node has not written itself.
-	Unstamped *Revision `json:"unstamped,omitempty"`
-	// Supplied is the last revision that the node has not written itself, unless that is Unstamped. See Deployed.
-	Supplied *Revision `json:"supplied,omitempty"`
-}
-
-// Deployed returns the file as the operator has last supplied it, without what the node has written to it since.
-func (f OwnFile) Deployed() Revision {
-	if StampOf(f.Content) == "" {
-		return f.Revision
-	}
-	return *cmp.Or(f.Supplied, f.Unstamped, &f.Revision)
-}
-
-// withContent returns the state with a content from the disk. If that has changed, the operator has supplied it.
-func (f OwnFile) withContent(read Revision) OwnFile {
-	if StampOf(read.Content) == "" {
-		f.Supplied = nil
-	} else if read.Digest != f.Digest {
-		f.Supplied = &read
-	}
-	f.Revision = read
-	return f
-}
-
-// writtenOver records that the current content is not the operator's: the node has written it over an earlier state.
-func (f OwnFile) writtenOver(earlier OwnFile) OwnFile {
-	switch deployed := earlier.Deployed(); {
-	case deployed.Digest == "", deployed.Digest != Digest(deployed.Content): // there was no file, or its content is unknown
-	case f.Unstamped != nil && f.Unstamped.Digest == deployed.Digest:
-		f.Supplied = nil
-	default:
-		f.Supplied = &deployed
-	}
-	return f
 }
 
 // Observe returns the state after the node has read the file, in the given version of the part.
 func (f OwnFile) Observe(name string, p Part, read Revision, version uint64) OwnFile {
 	// Edits that the cluster has committed itself stay until the file changes, since the leader may yet undo that commit.
-	_, v, _ := p.Decide(name, f.Edits(p), version+1)
+	_, v, _ := p.Decide(name, f.Edits(), version+1)
 	changed := read.Digest != f.Digest
-	wasReset := f.Since < p.ResetAt || p.isUnchangedSinceReset() // that leaves no earlier content, even if the file arrives later
+	wasReset := f.Since < p.ResetAt || p.isUnchangedSince(p.ResetAt) // that leaves no earlier content, even if the file arrives later
 	needsBase := f.Base == nil || (wasReset && f.Base.Digest != f.Digest)
 	settled := v == Included || (v == Current && needsBase) || (changed && v < New)
 	if settled && f.Content != nil {
-		f = f.settled(name, p)
+		f.Base = new(f.Revision)
 	}
-	f = f.withContent(read)
+	f.Revision = read
 	if changed {
 		f.Since = version
 		return f.Observe(name, p, read, version)
@@ -185,41 +161,16 @@ func (f OwnFile) Observe(name string, p Part, read Revision, version uint64) Own
 	return f
 }
 
-func (f OwnFile) settled(name string, p Part) OwnFile {
-	r := f.Revision
-	isNew := f.Base == nil || f.Base.Digest != r.Digest
-	fromEarlierRelease := p.Managed && r.Digest == p.Digest && r.Digest != p.Deployed // those wrote no stamp
-	isPlain := isPasswordFile(name) && StampOf(r.Content) == ""
-	if f.Base = &r; isNew && isPlain && !fromEarlierRelease {
-		f.Unstamped = &r
-	}
-	return f
-}
-
 // Edits returns the file as a proposal of its own edits.
-func (f OwnFile) Edits(p Part) Proposed {
-	base, stamp := f.Base, StampOf(f.Content)
-	redeployed := f.Unstamped == nil && p.Managed && f.Digest == p.Deployed
-	switch {
-	case base == nil, redeployed && StampOf(base.Content) != "":
-		base = &f.Revision
-	case !redeployed && stamp == StampOf(base.Content):
-	case stamp == "" && f.Unstamped != nil:
-		base = f.Unstamped
-	default:
-		base = new(Revision)
-	}
-	if replacesStamped := stamp == "" && f.Base != nil && StampOf(f.Base.Content) != ""; replacesStamped {
-		base = p.withAddedByHand(base, f.Base.Content, f.Content)
-	}
-	return Proposed{f.Revision, f.Since, base}
+func (f OwnFile) Edits() Proposed {
+	return Proposed{f.Revision, f.Since, cmp.Or(f.Base, &f.Revision)}
 }
 
-// Deployment is like edits for a file that a majority has. If it is not known what the file was edited from, it counts as an edit of
+// Deployment is like Edits for a file that a majority has. If it is not known what the file was edited from, it counts as an edit of
 // the committed content.
 func (f OwnFile) Deployment(p Part) Proposed {
-	e := f.Edits(p)
-	if unknown := f.Base == nil || e.Base.Digest == ""; unknown && StampOf(f.Content) == "" && !p.MayBeRedeployed(f.Digest) {
+	e := f.Edits()
+	if f.Base == nil || f.Base.Digest == "" {
 		e.Base = &Revision{p.Content, p.Digest}
 	}
 	return e
@@ -228,24 +179,4 @@ func (f OwnFile) Deployment(p Part) Proposed {
 // Override returns the file as a replacement of the given version.
 func (f OwnFile) Override(version uint64) Proposed {
 	return Proposed{Revision: f.Revision, Since: version}
-}
-
-// LacksOnlyChanges reports whether the node can write the cluster's users to the file without losing an edit.
-func (f OwnFile) LacksOnlyChanges(name string, p Part) bool {
-	if !p.Managed || p.Matches(f.Revision) {
-		return p.MayRevertAPI(f.Revision) // it lacks only the stamp
-	}
-	_, v, _ := p.Decide(name, f.Edits(p), 0)
-	return v < New && (f.Base != nil || !p.IsNew(f.Digest, f.Since) || f.Digest == p.Deployed)
-}
-
-// Overwritten returns the state after the node has done so.
-func (f OwnFile) Overwritten(name string, p Part, version uint64) OwnFile {
-	written := Revision{p.Content, p.Digest}
-	if StampOf(p.Content) == "" { // after an override, or a change by an earlier release
-		written = withStamp(p.Content, version)
-	}
-	f = f.Observe(name, p, written, version).writtenOver(f)
-	f.Base = &written
-	return f
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
@@ -132,38 +130,4 @@ func (s savedChanges) moved(cfg *config.Config, check func(*config.Config) error
 		return nil, fmt.Errorf("that would change %s", changed[0].Key)
 	}
 	return next, nil
-}
-
-func withoutStamp(content []byte) (text []byte) {
-	for line := range bytes.Lines(content) {
-		if !bytes.HasPrefix(line, []byte(StampPrefix)) {
-			text = append(text, line...)
-		}
-	}
-	return text
-}
-
-// rewriteOnce is the only way in which the broker writes an operator's file: to remove what an earlier release has written there. It
-// saves a copy in the data directory first, and fails if the file does not have the expected content.
-func rewriteOnce(dataDir, path string, expected, content []byte) error {
-	info, errInfo := os.Stat(path)
-	present, err := os.ReadFile(path)
-	if err := errors.Join(errInfo, err); err != nil {
-		return err
-	}
-	if !bytes.Equal(present, expected) {
-		return fmt.Errorf("%s has just been changed", path)
-	}
-	dir := filepath.Join(dataDir, datadir.EarlierFilesDir)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	if err := wholefile.Replace(filepath.Join(dir, Digest(present)[:8]+"-"+filepath.Base(path)), present, wholefile.Own); err != nil {
-		return err
-	}
-	if err := wholefile.Replace(path, content, wholefile.Kept); err != nil {
-		return err
-	}
-	_ = os.Chmod(path, info.Mode().Perm()) // if this fails, fewer users can read it
-	return nil
 }

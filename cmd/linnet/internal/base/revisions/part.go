@@ -3,6 +3,7 @@
 package revisions
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 
@@ -22,17 +23,9 @@ type Part struct {
 	Replaced map[string]uint64 `json:"replaced,omitempty"`
 	// Oldest is the first version that Replaced covers.
 	Oldest uint64 `json:"oldest,omitempty"`
-	// Managed means that the API has changed this password file, so the nodes update their own files.
-	Managed bool `json:"managed,omitempty"`
-	// Deployed is the digest of the last content that came from a file.
-	Deployed string `json:"deployed,omitempty"`
-	// Shadowed has the users that the API has changed, each with a digest of its line in the deployed file. That line is no edit,
-	// even if it reaches a node late.
-	Shadowed map[string]string `json:"shadowed,omitempty"`
-	// ByHand has the users in Shadowed that an edit in place has added. They belong to the edited file, and end with it.
-	ByHand map[string]bool `json:"by_hand,omitempty"`
-	// Displaced has the users that were in Shadowed until a file edited them. It affects no merge; see Overridden.
-	Displaced map[string]UserChange `json:"displaced,omitempty"`
+	managedUsers
+	// MovedAt is the version in which the API's changes were moved out of this password file; see Part.Moved.
+	MovedAt uint64 `json:"moved_at,omitempty"`
 	// ResetAt is the version of the last Reset.
 	ResetAt uint64 `json:"reset_at,omitempty"`
 	// Listeners are those of the node that proposed the settings, and show what the IDs in them stand for.
@@ -50,12 +43,6 @@ func (p Part) IsNew(digest string, since uint64) bool {
 	return digest != p.Digest && since >= p.Oldest && since >= p.Replaced[digest]
 }
 
-// MayBeRedeployed reports whether a password file may differ only in that it lacks the API's changes. After an upgrade
-// from release 0.4, or a restore with another file, the deployed content is unknown.
-func (p Part) MayBeRedeployed(digest string) bool {
-	return p.Managed && (p.Deployed == "" || p.Deployed == digest)
-}
-
 // With returns the part with the content that a version gives it.
 func (p Part) With(digest string, content []byte, version uint64) Part {
 	replaced := map[string]uint64{}
@@ -71,4 +58,22 @@ func (p Part) With(digest string, content []byte, version uint64) Part {
 	}
 	p.Digest, p.Content, p.Replaced = digest, content, replaced
 	return p
+}
+
+// isUnchangedSince reports whether the part has the content that a version other than 0 gave it.
+func (p Part) isUnchangedSince(version uint64) bool {
+	for _, replacedAt := range p.Replaced {
+		if replacedAt > version {
+			return false
+		}
+	}
+	return version > 0
+}
+
+// Compare compares the part with the content of its file.
+func (p Part) Compare(name, path string, content []byte) config.Drift {
+	if bytes.Equal(p.Content, content) {
+		return config.Drift{}
+	}
+	return config.Drift{Differences: []config.Difference{{ID: name, Path: path, RunTime: "(another version)", File: "(not applied)"}}}
 }

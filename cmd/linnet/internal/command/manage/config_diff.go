@@ -17,7 +17,7 @@ import (
 )
 
 // ExitCodeUsage describes the flag --exit-code.
-const ExitCodeUsage = "exit with code 3 if anything differs from the files, or they have restored a revoked login"
+const ExitCodeUsage = "exit with code 3 if anything differs from the files"
 
 const (
 	differencesPath = "/config/differences"

@@ -144,8 +144,8 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 		"Discard stored changes by their ID, list or section. A deleted entry or account\n"+
 			"comes back if the file has it. This also works while a single broker is stopped.\n\n"+
 			"With --to-files, show the list of \"linnet config diff\", and then make the deployed\n"+
-			"files the whole configuration. That also reverts the changes that were saved in\n"+
-			"a password file, and clears its history. The user\n"+
+			"files the whole configuration. That also deletes the users that the API has\n"+
+			"added to those of the password file. The user\n"+
 			"database and queues are kept, but the files' expiry and retention limits apply.\n"+
 			"The exit code is 3 if a difference remains.", f, 0, math.MaxInt,
 		func(ctx context.Context, api *apiClient, ids []string) error {
@@ -176,7 +176,7 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "discard all stored changes")
 	cmd.Flags().BoolVar(&toFiles, "to-files", false, "discard everything that differs from the deployed files")
-	cmd.Flags().BoolVar(&overridden, "overridden", false, "only forget the changes that the files have overridden, which clears their alarm")
+	cmd.Flags().BoolVar(&overridden, "overridden", false, "only forget the changes that the files have overridden")
 	cmd.MarkFlagsMutuallyExclusive("all", "to-files", "overridden")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation, even if clients are disconnected or authentication is turned off")
 	cmd.Example = "  linnet config reset rules/hot limits\n  linnet config reset --all --data /var/lib/linnet\n  linnet config reset --to-files"

@@ -46,7 +46,8 @@ type Access struct {
 	baseGuard  *guard.Guard // has the counters and caches that the guards of all policies share
 	verified   *verified.Passwords
 	fileLogins *passwordLogins
-	histories  *revisions.AccessFiles    // nil in a cluster
+	histories  *revisions.AccessFiles // nil in a cluster
+	apiUsers   *apiUsers
 	database   atomic.Pointer[userdb.DB] // opened when it is first enabled, and then open until the server stops
 	identities map[identitySettings]*tlsid.Hook
 	tenantCAs  tenantCAs
@@ -80,6 +81,7 @@ const filePollInterval = time.Second
 // lists every bad file. The caller starts or discards the result.
 func Open(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error) {
 	a := &Access{server: srv, log: log, bans: new(limits.Bans), owners: newOwners(srv)}
+	a.apiUsers = newAPIUsers(cfg)
 	a.fileLogins = newPasswordLogins(func(lost []string) { a.noticeLostUsers(lost); a.RecheckSoon() }, log)
 	empty := &policy{Access: a, config: cfg}
 	var ofGuard, ofHook error
@@ -95,6 +97,7 @@ func Open(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, erro
 		return nil, err
 	}
 	a.current.Store(first)
+	first.attachAPIUsers()
 	return a, nil
 }
 
@@ -115,10 +118,15 @@ func (a *Access) Start() (err error) {
 		a.Discard()
 		return err
 	}
+	if err := p.moveUsers(); err != nil {
+		a.Discard()
+		return err
+	}
 	p.trackFiles(false)
 	if err := a.addHooks(); err != nil {
 		return err
 	}
+	p.logConflicts()
 	p.warnOfExposedFiles()
 	p.recordLedgerRules()
 	p.recordProtection()
@@ -175,6 +183,7 @@ func (a *Access) Warnings() (warnings []string) {
 	if err := p.checkRefusals(); err != nil {
 		warnings = append(warnings, "the previous version of a file stays in effect: "+err.Error())
 	}
+	warnings = append(warnings, p.conflicts()...)
 	if deniesFileUsers(cfg) {
 		warnings = append(warnings, "access.user_database: "+fileUsersWarning)
 	}

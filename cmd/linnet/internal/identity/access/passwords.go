@@ -14,7 +14,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/guard"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest/adapt"
 )
 
 // passwords is the backend for the general and the per-listener password files, which share one guard.
@@ -59,8 +58,12 @@ func (p *passwordLogins) open(cfg *config.Config, previous *passwords) (*passwor
 				u.prefix, p.hadGeneral = "", true
 			}
 			file, err := passwd.Open(path, &passwd.Options{Logger: p.log, OnReload: func(lost []string) { p.invalidate(u, lost) }})
-			u.file, u.managed = file, adapt.UserFile(path, file)
-			return u, err
+			if err != nil {
+				return nil, err
+			}
+			u.file = file
+			file.Filter = u.filter
+			return u, nil
 		})
 	if err != nil || len(files.all) == 0 {
 		return nil, err

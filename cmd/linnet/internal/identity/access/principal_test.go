@@ -292,7 +292,8 @@ func TestChangesWithoutEffectWarn(t *testing.T) {
 	} {
 		b.expect("PUT /user-database/users/"+tc.name, `{"username":"`+tc.name+`",`+strings.ReplaceAll(tc.fields, "HASH", databaseHash)+"}", tc.want)
 	}
-	b.expect("DELETE /users/fay", "", "its password in the user database")
+	b.expect("PUT /users/cy", `{"password":"another"}`, "")
+	b.expect("DELETE /users/cy", "", "its password in the user database")
 	b.expect("GET /access/explain?action=connect&username=cy", "", `"deny","rule":"found no tenant`)
 	b.expect("PATCH /tenants/b", `{"suspended":true}`, "suspended")
 	b.expect("GET /access/explain?action=connect&username=ann", "", `"deny","rule":"tenant b is suspended`)

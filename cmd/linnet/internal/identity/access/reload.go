@@ -25,7 +25,7 @@ type Reload struct {
 // Prepare reads the files and opens the backends of a configuration, without changing anything.
 func (a *Access) Prepare(cfg *config.Config) (*Reload, error) { return a.prepare(cfg, true, false) }
 
-// PrepareOverride is like Prepare, but accepts the password and ACL files that it would refuse as emptied or outdated.
+// PrepareOverride is like Prepare, but accepts the password and ACL files that it would refuse as emptied.
 func (a *Access) PrepareOverride(cfg *config.Config) (*Reload, error) {
 	return a.prepare(cfg, true, true)
 }
@@ -90,7 +90,9 @@ func (r *Reload) Commit() error {
 	}
 	next.trackFiles(r.override)
 	if next.passwords != nil {
+		next.attachAPIUsers()
 		next.passwords.reload()
+		next.logConflicts()
 	}
 	if r.Implicit {
 		next.applyTenants(previous.config.Listeners...)

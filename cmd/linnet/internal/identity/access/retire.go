@@ -30,6 +30,10 @@ func (d deviceUsers) Plan(plan *apitypes.RetirementPlan, tenant string) error {
 		plan.Warnings = append(plan.Warnings, "the user does not belong to the device's tenant, so others may depend on it")
 	}
 	isFileUser := u == nil && p.generalFileKnows(plan.Username)
+	if line, isDefined := p.definedUsers()[plan.Username]; isFileUser && isDefined {
+		isFileUser = false
+		plan.Warnings = append(plan.Warnings, "the user is defined in "+line.place+"; remove it there, or ban it")
+	}
 	remaining := p.loginsAfterDeletion(plan.Username, u, isFileUser)
 	plan.Warnings = append(plan.Warnings, remaining...)
 	if u != nil || isFileUser {

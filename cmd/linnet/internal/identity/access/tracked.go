@@ -9,11 +9,10 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/internal/textfile"
-	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// trackedFile is a password or ACL file whose changes a single broker decides by revisions.AccessFiles. A cluster decides
+// trackedFile is a password or ACL file whose last good version a single broker keeps in revisions.AccessFiles. A cluster decides
 // before it commits a file.
 type trackedFile struct {
 	name, path string
@@ -30,7 +29,7 @@ func (a *policy) trackedFiles() (all []trackedFile) {
 	}
 	if a.passwords != nil {
 		for _, u := range a.passwords.all {
-			add(trackedFile{config.GeneralPasswordFile, u.path, &u.file.Filter, textfile.Read, u.file.Reload})
+			add(trackedFile{config.GeneralPasswordFile, u.path, &u.lastGood, textfile.Read, u.file.Reload})
 		}
 	}
 	if a.aclFiles != nil {
@@ -103,39 +102,9 @@ func (a *policy) refusalAlarms() (all []apitypes.Alarm) {
 	for _, f := range a.trackedFiles() {
 		if r, refused := errors.AsType[*revisions.Refusal](a.histories.Refusal(f.path)); refused {
 			all = append(all, apitypes.Alarm{
-				Name: "file_invalid", Subject: f.path, Text: f.path + " is not in effect, because " + r.Err.Error(), Help: r.Remedy(),
+				Name: "file_invalid", Subject: f.path, Text: f.path + " is not in effect, because " + revisions.ErrEmptied.Error(), Help: r.Remedy(),
 			})
 		}
 	}
 	return all
-}
-
-// trackedUsers is a password file whose changes outlast a redeployment.
-type trackedUsers struct {
-	rest.UserFile
-	of        *userFile
-	histories *revisions.AccessFiles
-}
-
-func (u trackedUsers) change(do func() (bool, error)) (existed bool, err error) {
-	if u.of.file.Reload() != nil { // do creates a missing file, and reports an invalid one
-		return do()
-	}
-	err = u.histories.Edit(u.of.path, func() (err error) { existed, err = do(); return err })
-	return existed, err
-}
-
-// Set adds a user or changes a user's password.
-func (u trackedUsers) Set(username, password string) (replaced bool, err error) {
-	return u.change(func() (bool, error) { return u.UserFile.Set(username, password) })
-}
-
-// SetReadOnly is like Set, and also prohibits the user from publishing.
-func (u trackedUsers) SetReadOnly(username, password string) (replaced bool, err error) {
-	return u.change(func() (bool, error) { return u.UserFile.SetReadOnly(username, password) })
-}
-
-// Delete removes a user.
-func (u trackedUsers) Delete(username string) (found bool, err error) {
-	return u.change(func() (bool, error) { return u.UserFile.Delete(username) })
 }

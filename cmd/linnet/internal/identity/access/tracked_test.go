@@ -3,10 +3,7 @@ package access
 import (
 	"errors"
 	"log/slog"
-	"maps"
 	"os"
-	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +12,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/test/logbuffer"
 )
 
 // TestEmptiedFileKeepsItsEntries tries each change between a full, an empty and a commented file, with and without a reload.
@@ -98,8 +94,8 @@ func TestRestartKeepsTheEntriesOfEmptiedFiles(t *testing.T) {
 	if !p.passwords.has("ann") || !allows() || len(p.Alarms()) != 2 {
 		t.Errorf("has the user: %t; has the rule: %t; alarms: %v", p.passwords.has("ann"), allows(), p.Alarms())
 	}
-	if _, err := (currentUsers{p.Access}).Set("eve", "password"); !errors.Is(err, revisions.ErrEmptied) {
-		t.Errorf("adding a user would replace the others: %v", err)
+	if _, err := (currentUsers{p.Access}).Set("eve", "password"); err != nil || !p.passwords.has("ann") {
+		t.Errorf("adding a user: %v; the others exist: %t", err, p.passwords.has("ann"))
 	}
 	r, err := p.PrepareOverride(p.config)
 	if err != nil {
@@ -109,66 +105,4 @@ func TestRestartKeepsTheEntriesOfEmptiedFiles(t *testing.T) {
 	if err := r.Commit(); err != nil || p.passwords.has("ann") || allows() || len(p.Alarms()) > 0 {
 		t.Errorf("after an override: %v; alarms: %v", err, p.Alarms())
 	}
-}
-
-func TestNewPasswordFileKeepsOnlyUsersFromTheAPI(t *testing.T) {
-	t.Parallel()
-	b := newConfiguredBroker(t, withListener("access: {password_file: DIR/users}"), "")
-	_, ofAPI := currentUsers{b.Access}.Set("eve", "password")
-	_, byHand := passwd.Set(b.expand("DIR/users"), "bob", fileHash)
-	b.ReloadPasswords()
-	if err := errors.Join(ofAPI, byHand, b.server.Close()); err != nil || !b.passwords.has("bob") {
-		t.Fatalf("bob exists: %t; %v", b.passwords.has("bob"), err)
-	}
-	b.deploy("users", "ann:"+fileHash+"\n")
-	var log logbuffer.Buffer
-	server := mqtt.New(nil)
-	p, err := addPolicy(server, b.config, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { server.Close(); p.Close() })
-	for name, want := range map[string]bool{"ann": true, "eve": true, "bob": false, "fay": false} {
-		if p.passwords.has(name) != want {
-			t.Errorf("%s exists: %t", name, !want)
-		}
-	}
-	if text := log.String(); !strings.Contains(text, "users=[eve]") || !strings.Contains(text, "linnet users delete") {
-		t.Errorf("the log has no warning about eve:\n%s", text)
-	}
-}
-
-// Package revisions searches the sequences of events. This test has the files and the API.
-func TestRedeployingThePasswordFileKeepsChanges(t *testing.T) {
-	t.Parallel()
-	b := newConfiguredBroker(t, withListener("access: {password_file: DIR/users}"), "")
-	line := func(name string) string { return name + ":" + fileHash + "\n" }
-	expect := func(p *policy, want string) {
-		t.Helper()
-		hashes, err := passwd.Hashes(b.expand("DIR/users"))
-		active := slices.DeleteFunc([]string{"ann", "bob", "eve", "fay"}, func(name string) bool { return !p.passwords.has(name) })
-		if inFile := slices.Sorted(maps.Keys(hashes)); err != nil || strings.Join(active, " ") != want || !slices.Equal(active, inFile) {
-			t.Errorf("in effect: %v; in the file: %v, %v; want %s", active, inFile, err, want)
-		}
-	}
-	b.deploy("users", line("fay")+line("bob"))
-	_, ofDelete := currentUsers{b.Access}.Delete("bob")
-	_, ofSet := currentUsers{b.Access}.Set("eve", "password")
-	if err := errors.Join(ofDelete, ofSet); err != nil {
-		t.Fatal(err)
-	}
-	b.deploy("users", line("fay")+line("bob"))
-	b.ReloadPasswords()
-	expect(b.policy, "eve fay")
-	if err := b.server.Close(); err != nil {
-		t.Fatal(err)
-	}
-	b.deploy("users", line("ann")+line("bob"))
-	p := b.restart()
-	expect(p, "ann eve")
-	if _, err := passwd.Set(b.expand("DIR/users"), "bob", fileHash); err != nil {
-		t.Fatal(err)
-	}
-	p.ReloadPasswords()
-	expect(p, "ann bob eve")
 }

@@ -40,8 +40,8 @@ const (
 )
 
 // collect finds the users and the samples.
-func (c *comparison) collect(ctx context.Context) (err error) {
-	if c.hashes, err = passwd.Hashes(c.before.generalFile().path); err != nil {
+func (c *comparison) collect(ctx context.Context, passwordFile string) (err error) {
+	if c.hashes, err = passwd.Hashes(passwordFile); err != nil {
 		return err
 	}
 	c.own, c.common = map[string][]sample{"": nil, otherName: nil}, []sample{{filter: "#"}, {filter: "$SYS/#"}}

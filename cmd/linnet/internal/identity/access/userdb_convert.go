@@ -23,6 +23,8 @@ func (s *DatabaseSetup) convert(ctx context.Context, dryRun bool) (done apitypes
 	defer s.mu.Unlock()
 	cfg, current := s.Config(), s.Access.current.Load()
 	before := current.config.Fingerprint("access")
+	s.Access.apiUsers.mu.Lock() // a user who is deleted meanwhile must not be imported
+	defer s.Access.apiUsers.mu.Unlock()
 	next, settings, err := withoutFiles(current.config)
 	if err != nil {
 		return done, err
@@ -88,11 +90,16 @@ func (s *DatabaseSetup) importFiles(ctx context.Context, c *comparison, dryRun b
 	if err != nil {
 		return done, err
 	}
-	var lines bytes.Buffer
-	if done.Notes, err = s.ReadFiles(&lines, files.PasswordFile, files.ACLFile, settings); err != nil {
+	passwordFile, remove, err := c.before.wholePasswordFile()
+	defer remove()
+	if err != nil {
 		return done, err
 	}
-	if err := c.collect(ctx); err != nil {
+	var lines bytes.Buffer
+	if done.Notes, err = s.ReadFiles(&lines, passwordFile, files.ACLFile, settings); err != nil {
+		return done, err
+	}
+	if err := c.collect(ctx, passwordFile); err != nil {
 		return done, err
 	}
 	_, err = db.Import(ctx, nil, func(tx *userdb.Tx) error {

@@ -3,21 +3,25 @@ package access
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // userFile is a password file in use.
 type userFile struct {
-	path    string
-	prefix  string // of its accounts
-	file    *passwd.File
-	managed rest.UserFile // as the management API changes it
+	path     string
+	prefix   string // of its accounts
+	file     *passwd.File
+	lastGood filewatch.Filter         // see trackFiles; may be nil
+	api      atomic.Pointer[apiUsers] // nil unless this is the general file
+	ownText  atomic.Pointer[[]byte]   // the content in effect, without the API's users; nil until the file is read again
 }
 
 // generalFile returns nil if there is no general password file.
@@ -51,15 +55,13 @@ func (a *Access) manageUsers(o *rest.Options) {
 	})
 }
 
-// currentUsers serves names and passwords from the general password file, or else from the user database.
+// currentUsers serves names and passwords from the general password file and the API's own, or else from the user database.
 type currentUsers struct{ a *Access }
 
 func withUsers[T any](c currentUsers, f func(rest.UserFile) (T, error)) (none T, _ error) {
 	switch p := c.a.current.Load(); {
-	case p.generalFile() != nil && p.histories != nil:
-		return f(trackedUsers{p.generalFile().managed, p.generalFile(), p.histories})
 	case p.generalFile() != nil:
-		return f(p.generalFile().managed)
+		return f(fileUsers{p})
 	case p.userDB != nil:
 		return f(builtInUsers{p.userDB.DB})
 	}

@@ -78,6 +78,9 @@ func (a *api) addAccount(ctx context.Context, in *body[newAccount]) (*struct{}, 
 		if slices.Contains(config.AccountList.Names(cfg), u.Name) {
 			return nil, fmt.Errorf("the account %q already exists", u.Name)
 		}
+		if err := checkOwner(cfg, u.Name); err != nil {
+			return nil, err
+		}
 		if err := a.host.CheckNewAccount(u.Name, u.Tenant); err != nil {
 			return nil, err
 		}
@@ -85,6 +88,14 @@ func (a *api) addAccount(ctx context.Context, in *body[newAccount]) (*struct{}, 
 		return []config.StoredChange{u.Change()}, err
 	})
 	return nil, problem(err)
+}
+
+// checkOwner fails for an account that the configuration file defines, which the API can only delete.
+func checkOwner(cfg *config.Config, name string) error {
+	if place, belongsToAPI := cfg.AccountDefinedAt(name); place != "" && !belongsToAPI {
+		return fmt.Errorf("the account %q is defined in %s, which the broker never changes; edit it there, or add an account with another name", name, place)
+	}
+	return nil
 }
 
 const maxPasswordLength = 1024
@@ -167,6 +178,9 @@ func (a *api) editAccount(ctx context.Context, name string, edit func(*config.Ad
 		u := cfg.Admin.Users[i]
 		a.host.Audit(ctx, slog.String("name", name), slog.Any("previous_scopes", scopesOf(&u)))
 		change, err := edit(&u)
+		if err == nil && !change.Deleted {
+			err = checkOwner(cfg, name)
+		}
 		return []config.StoredChange{change}, err
 	})
 	return problem(err)

@@ -41,10 +41,8 @@ type Configuration struct {
 	dataDir string
 	log     func() *slog.Logger
 	version atomic.Uint64 // of entry
-	managed atomic.Bool   // see managesUsers
 
-	overridden atomic.Pointer[[]config.Difference] // see Overridden
-	published  atomic.Pointer[entry]               // entry, for callers that may hold mu or not
+	published atomic.Pointer[entry] // entry, for callers that may hold mu or not
 
 	applying sync.Mutex                       // held while apply runs; taken before mu
 	apply    func(Proposal) ([]string, error) // nil unless this node is serving as the leader
@@ -122,8 +120,6 @@ func (c *Configuration) setEntryLocked(e *entry) {
 	c.entry, c.read, c.readSum, c.unsaved = e, 0, "", false
 	c.version.Store(e.Version)
 	c.published.Store(e)
-	c.updateOverriddenLocked()
-	c.managed.Store(e.Parts[config.GeneralPasswordFile].Managed)
 }
 
 // Exists reports whether this node has a committed configuration. It returns false on a nil receiver.
@@ -134,7 +130,6 @@ func (c *Configuration) Use(cfg *config.Config) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.current = cfg
-	c.updateOverriddenLocked()
 	files := filesOf(cfg)
 	maps.DeleteFunc(c.sources, func(path string, _ *source) bool {
 		return !slices.ContainsFunc(files, func(f config.SharedFile) bool { return f.Path == path })

@@ -13,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// entryCopyFile has the last entry that the node has seen. Only Preview reads it, which cannot open a running node's log.
+// entryCopyFile has the last entry that the node has seen. Only a check reads it, which cannot open a running node's log.
 const entryCopyFile = "configuration.zip"
 
 func (c *Configuration) saveEntryCopyLocked(raw []byte) {
@@ -24,6 +24,17 @@ func (c *Configuration) saveEntryCopyLocked(raw []byte) {
 	if len(raw) == 0 || cmp.Or(os.MkdirAll(c.dir(), 0o700), wholefile.Replace(path, raw, wholefile.Own)) != nil {
 		_ = os.Remove(path) // Preview reports that it is missing, whereas an old one would mislead
 	}
+}
+
+func readEntryCopy(dataDir string) (*entry, error) {
+	raw, err := os.ReadFile(filepath.Join(dataDir, datadir.CommittedDir, entryCopyFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, errors.New("this node has not run this release in a cluster yet")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return decodeEntry(raw)
 }
 
 // readOwnFile returns the state that a node has once it has read a file.
@@ -46,7 +57,7 @@ func (e *entry) compareFiles(inEffect *config.Config, sources map[string]*source
 		if own, err := e.readOwnFile(f, nil, sources); err != nil {
 			d = d.Plus(config.UnusableFile(f.Keys[0], f.Path))
 		} else {
-			d = d.Plus(p.Compare(f.Keys[0], f.Path, own.Deployed().Content))
+			d = d.Plus(p.Compare(f.Keys[0], f.Path, own.Content))
 		}
 	}
 	return d
@@ -59,41 +70,11 @@ func (c *Configuration) Compare(inEffect *config.Config) config.Drift {
 	return c.entry.compareFiles(inEffect, c.sources)
 }
 
-// Overridden returns revisions.Part.Overridden for the password files. It does not wait for a commit in progress.
-func (c *Configuration) Overridden() []config.Difference {
-	return *cmp.Or(c.overridden.Load(), new([]config.Difference))
-}
-
-// ForgetOverridden commits revisions.Part.WithoutOverridden. This node must be the leader.
-func (c *Configuration) ForgetOverridden() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e := c.entry.next()
-	for name, p := range e.Parts {
-		e.Parts[name] = p.WithoutOverridden()
-	}
-	return c.commitLocked(e, "overridden changes were accepted")
-}
-
-// updateOverriddenLocked follows a change of entry or current.
-func (c *Configuration) updateOverriddenLocked() {
-	var all []config.Difference
-	for _, f := range c.current.FilesInUse() {
-		p, _ := c.entry.partOf(f)
-		all = append(all, p.Overridden(f.Path)...)
-	}
-	c.overridden.Store(&all)
-}
-
 // Preview returns the differences that a data node would have after a reload with a configuration. It writes nothing.
 func Preview(loaded *config.Config, validate func(*config.Config) error) (d config.Drift, err error) {
-	raw, err := os.ReadFile(filepath.Join(loaded.DataDir, datadir.CommittedDir, entryCopyFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return d, errors.New("this node has not run this release in a cluster yet")
-	}
-	e, errEntry := decodeEntry(raw)
+	e, errEntry := readEntryCopy(loaded.DataDir)
 	sources, errSources := loadSources(loaded.DataDir)
-	if err := cmp.Or(err, errEntry, errSources); err != nil {
+	if err := cmp.Or(errEntry, errSources); err != nil {
 		return d, err
 	}
 	settings := cmp.Or(sources[""], new(source))
@@ -102,7 +83,7 @@ func Preview(loaded *config.Config, validate func(*config.Config) error) (d conf
 	for _, f := range filesOf(loaded) {
 		if own, err := e.readOwnFile(f, loaded, sources); err == nil { // validation reports the others
 			old, _ := e.partOf(f)
-			p.addEdits(f, old, own.Edits(old))
+			p.addEdits(f, old, own.Edits())
 		}
 	}
 	if e, _, err = e.with(p); err != nil {

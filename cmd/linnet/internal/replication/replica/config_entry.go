@@ -81,18 +81,6 @@ func (e *entry) with(p Proposal) (next *entry, changed []string, err error) {
 	return next, changed, nil
 }
 
-// withStamps returns e, or the given version of it, in which the password files that release 0.5 has changed have a stamp.
-func (e *entry) withStamps(version uint64) *entry {
-	next := e
-	for name, p := range e.Parts {
-		if stamped, changed := p.Stamped(version); changed {
-			next = next.next()
-			next.Version, next.Parts[name] = version, stamped
-		}
-	}
-	return next
-}
-
 const overrideAdvice = `deploy the current file, or run "linnet reload --override" on this node to replace the cluster's version`
 
 // settingsFor returns a node's configuration with the committed settings, and without run-time changes.

@@ -3,8 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"os"
-	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
@@ -12,7 +10,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/internal/retry"
-	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // Begin is called when this node becomes the leader, and returns the configuration to serve with. The node's own files
@@ -55,13 +52,13 @@ func (c *Configuration) awaitReports(term *cluster.Term) {
 }
 
 // completedLocked returns the entry with what it lacks: everything in a new cluster, and otherwise the files of new
-// settings and what must be migrated from releases 0.4 and 0.5.
+// settings and what must be migrated from release 0.4.
 func (c *Configuration) completedLocked(cfg *config.Config) (*entry, error) {
 	p := Proposal{Listeners: cfg.OwnListeners()}
 	c.addMissingLocked(&p, cfg)
 	if c.entry.Version > 0 {
 		e, _, _ := c.entry.with(p)
-		return c.withLegacyListsLocked(cfg, e.withStamps(c.entry.Version+1))
+		return c.withLegacyListsLocked(cfg, e)
 	}
 	e, err := c.firstEntryLocked(cfg, p)
 	if err != nil {
@@ -177,7 +174,7 @@ func (c *Configuration) revertLocked(failed, old *entry) error {
 	for name, p := range failed.Parts {
 		if before, existed := old.Parts[name]; !existed {
 			delete(e.Parts, name)
-		} else if e.Parts[name].Digest == p.Digest { // the API may have changed a user since
+		} else if e.Parts[name].Digest == p.Digest {
 			e.Parts[name] = before
 		}
 	}
@@ -202,58 +199,3 @@ func (c *Configuration) Save(changes config.StoredChanges) error {
 	e.Changes = changes.Encode()
 	return c.commitLocked(e, "run-time change")
 }
-
-var errNoPasswordFile = errors.New("there is no password file")
-
-// editUsers calls edit with a temporary copy of access.password_file. Nothing else changes until a quorum has the result.
-// That is committed even if it is the same, so that only a current leader reports that a user does not exist.
-func (c *Configuration) editUsers(edit func(path string) error) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	files := c.current.FilesInUse()
-	if len(files) == 0 || !slices.Contains(files[0].Keys, config.GeneralPasswordFile) {
-		return errNoPasswordFile
-	}
-	f, s, e := files[0], &source{err: os.ErrNotExist}, c.entry.next()
-	if own := c.current.SharedFiles(); len(own) > 0 && own[0].Keys[0] == config.GeneralPasswordFile {
-		s = c.rereadLocked(f, nil)
-		defer c.updateOwnFileLocked(f)
-	}
-	p, committed := e.partOf(f)
-	if !committed {
-		return fmt.Errorf("%s is too large to be replicated; edit it on each node, or move the users to the user database", f.Path)
-	}
-	if err := wholefile.Replaceable(f.Path); s.err == nil && err != nil { // a cluster that is restored from its store would lack the change
-		return fmt.Errorf("the password file is read-only; deploy a new one, or use the user database: %w", err)
-	}
-	if s.arrived == whileLeading && s.err == nil { // it would be committed in a moment
-		p, _, _ = p.Decide(f.Keys[0], s.Edits(p), e.Version)
-	}
-	content, err := c.editCopy(f.Path, p.Content, edit)
-	if err != nil {
-		return err
-	}
-	p = p.WithUsers(content, e.Version)
-	for _, key := range f.Keys {
-		e.Parts[key] = p
-	}
-	if err := c.commitLocked(e, "change of a user"); err != nil {
-		return err
-	}
-	return c.installLocked(c.current)
-}
-
-func (c *Configuration) editCopy(original string, content []byte, edit func(path string) error) ([]byte, error) {
-	defer os.RemoveAll(c.stagingDir()) //nolint:errcheck // the next start tries again
-	path, err := writeCopy(c.stagingDir(), original, content)
-	if err == nil {
-		err = edit(path)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return os.ReadFile(path)
-}
-
-// managesUsers reports whether the API has changed access.password_file.
-func (c *Configuration) managesUsers() bool { return c.managed.Load() }

@@ -84,8 +84,7 @@ func TestLegacyFilesAreImportedOnce(t *testing.T) {
 	s.must(term.PutFile(legacyUsersFile, []byte(ann+bob)))
 	s.must(term.PutFile(legacyListsFile, s.byList(histories("a"))))
 	s.lead(term)
-	_, err := sharedUsers{config: s.Configuration, reload: func() {}}.Delete("ann")
-	s.must(err)
+	s.write("users", bob)
 	s.write("yaml", access+histories("b"))
 	s.override()
 

@@ -139,8 +139,7 @@ func (c *Configuration) Reread(loaded *config.Config, override bool) (Proposal, 
 		return p, err
 	}
 	for _, f := range slices.Concat(files[revisions.New], files[revisions.Invalid]) {
-		old, _ := c.entry.partOf(f)
-		p.add(f, c.sources[f.Path].Edits(old))
+		p.add(f, c.sources[f.Path].Edits())
 	}
 	outdated, overridden := slices.Concat(files[revisions.Behind], files[revisions.Included]), []config.SharedFile(nil)
 	if override {
@@ -185,7 +184,7 @@ func (c *Configuration) rereadAllLocked(loaded *config.Config) (map[revisions.Ve
 			return nil, fmt.Errorf("%s: %w", f.Keys[0], s.err)
 		case committed:
 			c.updateOwnFileLocked(f)
-			if _, v, _ := old.Decide(f.Keys[0], s.Edits(old), 0); v == revisions.New || !s.matches {
+			if _, v, _ := old.Decide(f.Keys[0], s.Edits(), 0); v == revisions.New || !s.matches {
 				found[v] = append(found[v], f)
 			}
 		}
@@ -214,7 +213,7 @@ func (c *Configuration) deployedLocked() Proposal {
 		if !s.isDeployed(old) || !committed && c.entry.size()+len(s.Content) > maxEntryBytes {
 			continue
 		}
-		if unknown := old.MayBeRedeployed(s.Digest) && s.Unstamped == nil; !unknown && c.node.MajorityStartedWith(f.Keys[0], matches) {
+		if !old.Managed && c.node.MajorityStartedWith(f.Keys[0], matches) {
 			p.addEdits(f, old, s.Deployment(old))
 		}
 	}
@@ -241,7 +240,7 @@ func (c *Configuration) poll() (all []Proposal) {
 		s := c.sources[f.Path]
 		if old, committed := c.entry.partOf(f); committed && c.leadsLocked() && s.arrived == whileLeading && s.err == nil {
 			p := Proposal{Cause: "edit of " + f.Path}
-			if p.addEdits(f, old, s.Edits(old)) {
+			if p.addEdits(f, old, s.Edits()) {
 				all = append(all, p)
 			}
 		}

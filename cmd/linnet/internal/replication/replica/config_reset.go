@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
@@ -29,13 +28,12 @@ func (c *Configuration) ResetProposal(loaded *config.Config) (Proposal, error) {
 		}
 		old, _ := c.entry.partOf(f)
 		if isSettings := f.Path == ""; !isSettings { // reading the settings has checked them
-			inUse := slices.ContainsFunc(c.current.FilesInUse(), func(used config.SharedFile) bool { return used.Path == f.Path })
-			if err := old.CheckReset(f.Keys[0], s.OwnFile, inUse); err != nil {
+			if err := old.CheckReset(f.Keys[0], s.Content); err != nil {
 				return p, fmt.Errorf("%s: %w", f.Path, err)
 			}
 		}
-		p.add(f, revisions.Proposed{Revision: s.Deployed(), Since: c.entry.Version})
-		if old.Matches(s.Deployed()) {
+		p.add(f, revisions.Proposed{Revision: s.Revision, Since: c.entry.Version})
+		if old.Digest == s.Digest {
 			p.added = append(p.added, f.Keys...)
 		}
 	}

@@ -22,16 +22,15 @@ const aclPart = "access.acl_file"
 // values are the users of a password file, or the limits of a configuration. 0 means absent, and no other number is used twice.
 type values [3]int
 
-// world is a cluster in the model. It has one file that merges, and an ACL. Copies share nothing that is modified.
+// world is a cluster in the model. It has the settings or a password file, and an ACL. Copies share nothing that is modified.
 type world struct {
 	*ruleSearch
-	entry    *entry
-	nodes    [3]modelNode
-	leader   int
-	last     int // the latest value
-	hadThird bool
-	applied  uint64 // the set of values that have been in effect
-	history  string
+	entry   *entry
+	nodes   [3]modelNode
+	leader  int
+	last    int    // the latest value
+	applied uint64 // the set of values that have been in effect
+	history string
 }
 
 type modelNode struct {
@@ -39,16 +38,14 @@ type modelNode struct {
 	started   bool // with the file's content
 
 	// What the operator has done, which the rules refer to.
-	deployed             values // the last content that did not come from the node
-	edits, deployedEdits values // not committed yet; -1 deletes
+	edits                values // not committed yet; -1 deletes
 	aclEdited, aclMissed bool
-	supplied             values // like deployed, but includes edits in place
+	supplied             values // the content of the file
 }
 
 type ruleSearch struct {
-	name   string // of the part that merges
+	name   string // of the part other than the ACL
 	size   int
-	from05 bool // see upgrade
 	mutant string
 	broken map[int]string // the shortest history that breaks each rule
 	texts  map[values]revisions.Revision
@@ -59,7 +56,7 @@ var (
 	modelValue = regexp.MustCompile(`(maximum_clients|topic_levels|topic_bytes): (\d+)`)
 )
 
-func (s *ruleSearch) render(v values, stamp string) revisions.Revision {
+func (s *ruleSearch) render(v values) revisions.Revision {
 	var text []byte
 	for i, key := range modelKeys {
 		if v[i] > 0 {
@@ -73,10 +70,7 @@ func (s *ruleSearch) render(v values, stamp string) revisions.Revision {
 		}
 		return s.texts[v]
 	}
-	if text = append(text, "other: x\n"...); stamp != "" {
-		text = append(text, revisions.StampPrefix+stamp+"\n"...)
-	}
-	return revisions.Of(text)
+	return revisions.Of(append(text, "other: x\n"...))
 }
 
 func valuesIn(content []byte) (v values) {
@@ -115,11 +109,11 @@ func (w *world) propose(n *modelNode, parts map[string]revisions.Proposed) {
 		w.require(4, err != nil && next == old)
 		return
 	}
-	if w.from05 && revisions.StampOf(n.file.Content) == "" { // its edits are unknown
-		w.require(1, before == after)
-		return
-	}
-	if w.require(2, (err != nil) == (aclEdited && n.aclMissed)); err != nil {
+	// A password file is never merged, so one that has missed a commit is refused. A refusal changes nothing.
+	isOutdated := w.name != revisions.Settings && parts[w.name].Base != nil && parts[w.name].Base.Digest != old.Parts[w.name].Digest
+	mustRefuse := aclEdited && n.aclMissed
+	w.require(2, (err != nil) == mustRefuse || err != nil && isOutdated)
+	if err != nil {
 		w.require(3, next == old)
 		return
 	}
@@ -131,7 +125,8 @@ func (w *world) propose(n *modelNode, parts map[string]revisions.Proposed) {
 		w.require(3, edit == 0 || isEdited || edit > 0 && w.applied&(1<<edit) != 0)
 		w.applied |= 1 << after[i]
 	}
-	if n.edits, n.deployedEdits = (values{}), (values{}); aclChanged {
+	n.edits = values{}
+	if aclChanged {
 		for i := range w.nodes {
 			w.nodes[i].aclMissed = true
 		}
@@ -142,36 +137,24 @@ func (w *world) propose(n *modelNode, parts map[string]revisions.Proposed) {
 func (w *world) write(i int, r revisions.Revision) {
 	n := &w.nodes[i]
 	changed := r.Digest != n.file.Digest
-	if changed {
+	if len(r.Content) > 0 {
 		n.supplied = valuesIn(r.Content)
 	}
 	n.file, n.started = n.file.Observe(w.name, w.part(), r, w.entry.Version), n.started && !changed
 	if changed && i == w.leader { // for the settings, this stands for a reload
-		w.propose(n, map[string]revisions.Proposed{w.name: n.file.Edits(w.part())})
+		w.propose(n, map[string]revisions.Proposed{w.name: n.file.Edits()})
 	}
 }
 
-// edit changes one value in the node's file, or in a new deployment.
-func (w *world) edit(i, key, value int, inPlace bool) {
+// edit changes one value in the node's file. The value 0 writes the same values again.
+func (w *world) edit(i, key, value int) {
 	n := &w.nodes[i]
-	v, stamp := valuesIn(n.file.Content), revisions.StampOf(n.file.Content)
-	if !inPlace || stamp == "" {
-		v, stamp, n.edits = n.deployed, "", n.deployedEdits
-	}
+	v := n.supplied
 	if value != 0 && v[key] != max(value, 0) {
-		v[key], n.edits[key] = max(value, 0), value
+		v[key] = max(value, 0)
+		n.edits[key] = value
 	}
-	if stamp == "" {
-		n.deployed, n.deployedEdits = v, n.edits
-	}
-	w.write(i, w.render(v, stamp))
-}
-
-func (w *world) callAPI(key, value int) {
-	v := valuesIn(w.part().Content)
-	v[key], w.entry = value, w.entry.next()
-	w.entry.Parts[w.name] = w.part().WithUsers(w.render(v, "").Content, w.entry.Version)
-	w.require(3, valuesIn(w.part().Content) == v)
+	w.write(i, w.render(v))
 }
 
 func (w *world) restart(i int) {
@@ -191,26 +174,13 @@ func (w *world) restore() {
 	}
 	for i := range w.nodes {
 		n, acl := &w.nodes[i], w.entry.Parts[aclPart]
-		if i == w.leader || len(n.file.Content) == 0 || w.part().Managed {
+		if i == w.leader || len(n.file.Content) == 0 {
 			n.file.Revision = revisions.Revision{Content: w.part().Content, Digest: w.part().Digest}
 		}
 		*n = modelNode{
 			file: revisions.OwnFile{Revision: n.file.Revision}, acl: revisions.OwnFile{Revision: n.acl.Revision}, started: true,
-			deployed: valuesIn(n.file.Content), supplied: valuesIn(n.file.Content), aclMissed: n.acl.Digest != acl.Digest,
+			supplied: valuesIn(n.file.Content), aclMissed: n.acl.Digest != acl.Digest,
 		}
-	}
-}
-
-// upgrade starts from a cluster of release 0.5, which wrote the API's changes to all files without a stamp.
-func (w *world) upgrade() {
-	p, written := w.part(), w.render(values{1}, "")
-	w.entry, p.Managed = w.entry.next(), true
-	w.entry.Parts[w.name] = p.With(written.Digest, written.Content, w.entry.Version)
-	for i := range w.nodes {
-		w.nodes[i].file = revisions.OwnFile{Revision: written, Since: w.entry.Version}
-	}
-	if w.poll(); w.mutant != "upgrade without stamps" {
-		w.entry = w.entry.withStamps(w.entry.Version + 1)
 	}
 }
 
@@ -218,13 +188,7 @@ func (w *world) upgrade() {
 func (w *world) poll() {
 	for round := range 2 * w.size {
 		n, votes := &w.nodes[round%w.size], 0
-		if n.file = n.file.Observe(w.name, w.part(), n.file.Revision, w.entry.Version); n.file.LacksOnlyChanges(w.name, w.part()) {
-			for key, edit := range n.edits {
-				lost := edit > 0 && w.applied&(1<<edit) == 0 || edit < 0 && valuesIn(w.part().Content)[key] != 0
-				w.require(3, !lost)
-			}
-			n.file, n.edits, n.deployedEdits = n.file.Overwritten(w.name, w.part(), w.entry.Version), values{}, values{}
-		}
+		n.file = n.file.Observe(w.name, w.part(), n.file.Revision, w.entry.Version)
 		for j := range w.size {
 			if o := &w.nodes[j]; o.started && o.file.Digest == n.file.Digest && w.part().IsNew(o.file.Digest, o.file.Since) {
 				votes++
@@ -244,7 +208,7 @@ const (
 )
 
 func (w *world) differences(i int) config.Drift {
-	deployed := w.nodes[i].file.Deployed().Content
+	deployed := w.nodes[i].file.Content
 	if w.name != revisions.Settings {
 		return w.part().Compare(w.name, "users", deployed)
 	}
@@ -261,26 +225,22 @@ func (w *world) checkDifferences(i int) {
 	}
 	w.require(listIsExact, (len(w.differences(i).Differences) == 0) == (valuesIn(w.part().Content) == n.supplied))
 	after := *w
-	after.entry, _, _ = w.entry.with(Proposal{Reset: true, Parts: map[string]revisions.Proposed{w.name: {Revision: n.file.Deployed()}}})
+	after.entry, _, _ = w.entry.with(Proposal{Reset: true, Parts: map[string]revisions.Proposed{w.name: {Revision: n.file.Revision}}})
 	for _, other := range w.nodes[:w.size] { // a node may get the same file only after the reset
-		late := other.file.Observe(w.name, after.part(), n.file.Deployed(), after.entry.Version)
+		late := other.file.Observe(w.name, after.part(), n.file.Revision, after.entry.Version)
 		w.require(resetClearsHistory, late.Base.Digest == late.Digest)
 	}
 	own := &after.nodes[i].file
-	if *own = own.Observe(w.name, after.part(), own.Revision, after.entry.Version); own.LacksOnlyChanges(w.name, after.part()) {
-		*own = own.Overwritten(w.name, after.part(), after.entry.Version)
-	}
-	after.entry, _, _ = after.entry.with(Proposal{Parts: map[string]revisions.Proposed{w.name: own.Edits(after.part())}}) // a reload
+	*own = own.Observe(w.name, after.part(), own.Revision, after.entry.Version)
+	after.entry, _, _ = after.entry.with(Proposal{Parts: map[string]revisions.Proposed{w.name: own.Edits()}}) // a reload
 	w.require(resetEmptiesList, after.differences(i).IsEmpty() && valuesIn(after.part().Content) == n.supplied)
 }
 
 func (s *ruleSearch) events() map[string]func(*world) {
-	// After a restore, a node does not know the deployed password file, and refuses a new one without an override.
-	canDeploy := func(w *world, i int) bool { return s.from05 || !w.part().Managed || w.nodes[i].file.Unstamped != nil }
 	all := map[string]func(*world){"restore": (*world).restore, "roll out": func(w *world) {
 		w.last++
-		for i := w.size - 1; i >= 0 && canDeploy(w, i); i-- {
-			w.edit(i, 0, w.last, false)
+		for i := w.size - 1; i >= 0; i-- {
+			w.edit(i, 0, w.last)
 			w.restart(i)
 			w.poll()
 		}
@@ -289,27 +249,18 @@ func (s *ruleSearch) events() map[string]func(*world) {
 		on := func(name string, f func(w *world, n *modelNode)) {
 			all[fmt.Sprint(name, " ", i)] = func(w *world) { f(w, &w.nodes[i]) }
 		}
-		on("edit", func(w *world, _ *modelNode) { w.last++; w.edit(i, 0, w.last, true) })
-		on("delete", func(w *world, _ *modelNode) { w.edit(i, 1, -1, true) })
+		on("edit", func(w *world, _ *modelNode) { w.last++; w.edit(i, 0, w.last) })
+		on("delete", func(w *world, _ *modelNode) { w.edit(i, 1, -1) })
 		on("restart", func(w *world, _ *modelNode) { w.restart(i) })
-		on("redeploy", func(w *world, _ *modelNode) {
-			if canDeploy(w, i) {
-				w.edit(i, 0, 0, false)
-			}
-		})
+		on("redeploy", func(w *world, _ *modelNode) { w.edit(i, 0, 0) })
 		on("reload", func(w *world, n *modelNode) {
-			w.propose(n, map[string]revisions.Proposed{w.name: n.file.Edits(w.part()), aclPart: n.acl.Edits(w.entry.Parts[aclPart])})
+			w.propose(n, map[string]revisions.Proposed{w.name: n.file.Edits(), aclPart: n.acl.Edits()})
 		})
 		if s.name == revisions.Settings { // package config has the model of stored changes
 			continue
 		}
 		on("elect", func(w *world, _ *modelNode) { w.leader = i })
-		on("delete the API's user", func(w *world, _ *modelNode) { w.edit(i, 2, -1, true) })
-		on("empty", func(w *world, _ *modelNode) {
-			if canDeploy(w, i) {
-				w.write(i, revisions.Of([]byte{}))
-			}
-		})
+		on("empty", func(w *world, _ *modelNode) { w.write(i, revisions.Of([]byte{})) })
 		on("edit the ACL", func(w *world, n *modelNode) {
 			w.last++
 			n.acl, n.aclEdited = n.acl.Observe(aclPart, w.entry.Parts[aclPart], revisions.Of(fmt.Append(nil, w.last)), w.entry.Version), true
@@ -317,18 +268,10 @@ func (s *ruleSearch) events() map[string]func(*world) {
 				all[fmt.Sprint("reload ", i)](w)
 			}
 		})
-		all["API changes"] = func(w *world) { w.last++; w.callAPI(0, w.last) }
-		all["API deletes"] = func(w *world) { w.callAPI(1, 0) }
-		all["API adds"] = func(w *world) {
-			if !w.hadThird {
-				w.last, w.hadThird = w.last+1, true
-				w.callAPI(2, w.last)
-			}
-		}
 	}
-	if s.mutant != "" && !s.from05 { // these suffice
+	if s.mutant != "" { // these suffice
 		maps.DeleteFunc(all, func(name string, _ func(*world)) bool {
-			return !slices.Contains([]string{"API deletes", "redeploy 0", "edit 1", "edit the ACL 0", "edit the ACL 1", "empty 0", "reload 0", "reload 1"}, name)
+			return !slices.Contains([]string{"delete 0", "redeploy 0", "edit 1", "edit the ACL 0", "edit the ACL 1", "empty 0", "reload 0", "reload 1"}, name)
 		})
 	}
 	return all
@@ -337,13 +280,10 @@ func (s *ruleSearch) events() map[string]func(*world) {
 // run tries all sequences up to a length, or until the rule stopAt is broken. It returns the number of distinct states.
 func (s *ruleSearch) run(length, stopAt int) int {
 	s.broken, s.texts = map[int]string{}, map[values]revisions.Revision{}
-	n := modelNode{deployed: values{1, 2}, supplied: values{1, 2}, acl: revisions.OwnFile{Revision: revisions.Of([]byte("acl"))}, started: true}
-	n.file.Revision = s.render(n.deployed, "")
+	n := modelNode{supplied: values{1, 2}, acl: revisions.OwnFile{Revision: revisions.Of([]byte("acl"))}, started: true}
+	n.file.Revision = s.render(n.supplied)
 	first := world{ruleSearch: s, nodes: [3]modelNode{n, n, n}, last: 2}
 	first.entry, _, _ = new(entry).with(Proposal{Parts: map[string]revisions.Proposed{s.name: n.file.Override(0), aclPart: n.acl.Override(0)}})
-	if s.from05 {
-		first.upgrade()
-	}
 	first.poll()
 	events, seen, level := s.events(), map[string]bool{}, []*world{&first}
 	for step := 1; step <= length && s.broken[stopAt] == ""; step++ {
@@ -355,7 +295,7 @@ func (s *ruleSearch) run(length, stopAt int) int {
 				events[name](&w)
 				w.poll()
 				key := w.key()
-				if !seen[key] && s.mutant == "" && !s.from05 {
+				if !seen[key] && s.mutant == "" {
 					w.checkDifferences(len(seen) % w.size)
 				}
 				if !seen[key] && step < length {
@@ -374,11 +314,11 @@ func (w *world) key() string {
 	for i := range w.nodes {
 		n := &w.nodes[i]
 		for _, f := range []*revisions.OwnFile{&n.file, &n.acl} {
-			text = fmt.Appendln(text, f.Digest, f.Since, cmp.Or(f.Base, new(revisions.Revision)).Digest, cmp.Or(f.Unstamped, new(revisions.Revision)).Digest)
+			text = fmt.Appendln(text, f.Digest, f.Since, cmp.Or(f.Base, new(revisions.Revision)).Digest)
 		}
-		text = fmt.Append(text, n.started, n.deployed, n.supplied, n.edits, n.deployedEdits, n.aclEdited, n.aclMissed)
+		text = fmt.Append(text, n.started, n.supplied, n.edits, n.aclEdited, n.aclMissed)
 	}
-	return revisions.Digest(fmt.Append(text, w.leader, w.hadThird, w.applied))
+	return revisions.Digest(fmt.Append(text, w.leader, w.applied))
 }
 
 // TestRulesInCluster checks rules 1 to 4 of docs/concepts/configuration-rules.md after every short sequence of events.
@@ -391,16 +331,6 @@ func TestRulesInCluster(t *testing.T) {
 		}
 		if t.Logf("%s, %d nodes: %d states", s.name, s.size, s.run(length, 0)); len(s.broken) > 0 {
 			t.Errorf("broken rules: %v", s.broken)
-		}
-	}
-}
-
-func TestRulesInClusterAfterUpgrade(t *testing.T) {
-	t.Parallel()
-	for _, mutant := range []string{"", "upgrade without stamps"} {
-		s := ruleSearch{name: config.GeneralPasswordFile, size: 3, from05: true, mutant: mutant}
-		if s.run(need.Size(3, 4), 1); (len(s.broken) > 0) != (mutant != "") {
-			t.Errorf("mutant %q: broken rules: %v", mutant, s.broken)
 		}
 	}
 }

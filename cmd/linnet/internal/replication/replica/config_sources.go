@@ -43,7 +43,7 @@ type source struct {
 	err      error // why it cannot be read
 	arrived  arrival
 	observed *entry // the last one that OwnFile was compared with
-	matches  bool   // the result of Part.Matches then
+	matches  bool   // it had the committed content then
 
 	differsSince time.Time
 	problem      string // as reported; "" if there is none, or the file has changed since
@@ -65,7 +65,7 @@ func (s *source) isDeployed(committed revisions.Part) bool {
 		return false
 	}
 	overdue := s.isOverdue() && s.Keys[0] != revisions.Settings && s.Base != nil
-	return s.arrived == atStart || overdue && committed.Matches(*s.Base)
+	return s.arrived == atStart || overdue && committed.Digest == s.Base.Digest
 }
 
 // isOverdue reports whether the file has differed from the committed one for longer than a deployment takes.
@@ -99,6 +99,7 @@ func (c *Configuration) openSourcesLocked() {
 			s.Since, s.Base, s.observed, s.BaseDefaults = 0, nil, nil, s.defaults
 		}
 		s.arrived = atStart
+		c.removeMovedUsersLocked(f)
 	}
 	c.saveSourcesLocked()
 }
@@ -159,7 +160,7 @@ func (c *Configuration) observeLocked(f config.SharedFile, s *source, read revis
 	before := *s
 	s.Listeners = p.Listeners
 	s.OwnFile, s.observed = s.Observe(f.Keys[0], p, read, c.entry.Version), c.entry
-	s.matches = p.Matches(read)
+	s.matches = p.Digest == read.Digest
 	s.settleDefaults(c.entry)
 	return !slices.Equal(s.BaseDefaults, before.BaseDefaults) || s.Digest != before.Digest || s.Base != before.Base || !reflect.DeepEqual(s.Listeners, before.Listeners)
 }
@@ -210,32 +211,16 @@ func (c *Configuration) scanLocked() {
 	}
 }
 
-// updateOwnFileLocked compares a file with the current entry. It writes the API's changes to this node's password file, for "linnet passwd" and for backups that have only
-// the store. It never overwrites an edit. A file that cannot be written is reported as different.
+// updateOwnFileLocked compares a file with the current entry.
 func (c *Configuration) updateOwnFileLocked(f config.SharedFile) {
-	p, _ := c.entry.partOf(f)
-	isBehind := func(s *source) bool {
-		redeployed := s.arrived == atStart && s.Digest == p.Deployed && s.Unstamped == nil
-		differs := !s.matches || p.MayRevertAPI(s.Revision)
-		return os.IsNotExist(s.err) || s.err == nil && differs && (redeployed || s.LacksOnlyChanges(f.Keys[0], p))
-	}
 	s := c.sources[f.Path]
-	if s.observed != c.entry && c.observeLocked(f, s, s.Revision) {
-		c.saveSourcesLocked()
-	}
-	if !p.Managed || !isBehind(s) || s.err == nil && wholefile.Replaceable(f.Path) != nil || !isBehind(c.rereadLocked(f, nil)) {
+	if s.observed == c.entry {
 		return
 	}
-	next := s.Overwritten(f.Keys[0], p, c.entry.Version)
-	if wholefile.Replace(f.Path, next.Content, wholefile.Kept) == nil || wholefile.Replace(f.Path, next.Content, wholefile.Own) == nil {
-		if s.err != nil || p.IsNew(s.Digest, s.Since) { // otherwise the file has merely not received the latest change yet
-			p.WarnOfMissingUsers(c.log(), f.Path, s.Content)
-		}
-		s.OwnFile = next
-		c.readLocked(f, nil)
+	if c.observeLocked(f, s, s.Revision) {
 		c.saveSourcesLocked()
-		c.log().Debug("password file updated from the cluster", "file", f.Path)
 	}
+	c.removeMovedUsersLocked(f)
 }
 
 // reportLocked tells the other nodes which of this node's files differ from the committed ones.
@@ -293,7 +278,7 @@ func (c *Configuration) diagnoseLocked(f config.SharedFile, s *source) string {
 	}
 	advice := overrideAdvice
 	p, _ := c.entry.partOf(f)
-	if _, v, _ := p.Decide(f.Keys[0], s.Edits(p), 0); v == revisions.New {
+	if _, v, _ := p.Decide(f.Keys[0], s.Edits(), 0); v == revisions.New {
 		advice = `deploy the current file, or run "linnet reload" on this node to commit its edits`
 	}
 	c.log().Warn("a file differs from the cluster's committed version, which stays in effect", "file", name, "version", c.entry.Version)

@@ -102,13 +102,9 @@ func (s *site) override() {
 	s.must(err)
 }
 
-func withoutStamp(content []byte) string {
-	return strings.Replace(string(content), revisions.StampPrefix+revisions.StampOf(content)+"\n", "", 1)
-}
-
 func (s *site) expect(what, path, want string) {
 	s.t.Helper()
-	if got, err := os.ReadFile(path); withoutStamp(got) != want {
+	if got, err := os.ReadFile(path); string(got) != want {
 		s.t.Errorf("%s: %s has %q, %v, want %q", what, path, got, err, want)
 	}
 }
@@ -186,11 +182,6 @@ func TestElectionKeepsAccessSettings(t *testing.T) {
 		s.expect(yaml, cfg.Access.ACLFile, "topic a\n")
 		s.expect(yaml, cfg.Listeners[0].ACLFile, "topic b\n")
 	}
-	_, err := sharedUsers{config: s.Configuration, reload: func() {}}.Delete("ann")
-	s.must(err)
-	s.poll()
-	s.expect("after a change through the API", s.current.Access.PasswordFile, bob)
-	s.expect("a file that the leader does not name", first.path("users"), ann+bob)
 	s.override()
 	if first.start(node); len(first.lead(term).FilesInUse()) > 0 {
 		t.Error("an override has removed the files, but the next leader uses them")
@@ -376,34 +367,23 @@ func userLine(t *testing.T, name string) string {
 
 func TestUsersAndBansNeedQuorum(t *testing.T) {
 	t.Parallel()
-	ann, bob, eve := userLine(t, "ann"), userLine(t, "bob"), userLine(t, "eve")
+	bob := userLine(t, "bob")
 	node, term := alone(t)
-	files := []string{"yaml", "access: {password_file: DIR/users}", "users", ann + bob}
-	leader, follower := newSite(t, node, files...), newSite(t, node, files...)
-	inEffect, users := leader.lead(term).Access.PasswordFile, sharedUsers{config: leader.Configuration, reload: func() {}}
-	_, err := users.Delete("ann")
-	leader.must(err)
-	follower.poll()
-	follower.expect("after a change through the API", follower.path("users"), bob)
-	follower.write("users", eve)
-	follower.poll()
-	follower.poll()
-	follower.expect("after an edit", follower.path("users"), eve)
-	follower.write("users", ann+bob)
-	follower.start(node)
-	if p := follower.deployedLocked(); len(p.Parts) > 0 {
-		t.Error("deploying the original file again would undo the API's change")
+	leader := newSite(t, node, "yaml", "access: {password_file: DIR/users}", "users", userLine(t, "ann"))
+	files := newFiles(node, leader.lead(term), leader.log())
+	leader.must(files.Begin(term))
+	users := leader.SharedUsers(files, nil)
+	leader.must(users.Save([]byte(bob)))
+	if got, err := node.File(datadir.APIUsersFile); string(got) != bob {
+		t.Errorf("the cluster has %q, %v, want %q", got, err, bob)
 	}
 
-	bans := &sharedBans{Bans: adapt.Bans(new(limits.Bans)), files: newMachine(t, node, term).Files}
+	bans := &sharedBans{Bans: adapt.Bans(new(limits.Bans)), files: files}
 	leader.must(node.Close())
-	for range 2 {
-		if _, err := users.Delete("bob"); !errors.Is(err, rest.ErrNotReplicated) {
-			t.Errorf("deleting a user without a quorum: %v", err)
-		}
+	if err := users.Save(nil); err == nil {
+		t.Error("a user was deleted without a quorum")
 	}
-	leader.expect("without a quorum", inEffect, bob)
-	leader.expect("without a quorum", leader.path("users"), bob)
+	leader.expect("without a quorum", leader.path(datadir.APIUsersFile), bob)
 	if err := bans.Add(apitypes.Ban{ClientID: "a"}); !errors.Is(err, rest.ErrNotReplicated) || len(bans.List()) > 0 {
 		t.Errorf("a ban without a quorum: %v, %v", err, bans.List())
 	}

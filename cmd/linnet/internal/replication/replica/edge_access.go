@@ -22,8 +22,8 @@ import (
 // The leader sends the access settings of its listeners over each link. An edge node compares them with its own (see
 // config.CheckEdgeListener), and refuses the clients of a listener that fails the comparison.
 
-// accessSettings returns edge.DownlinkOptions.Settings for one link. usersReplicated reports whether the cluster manages
-// access.password_file. Its copies on edge nodes then fall behind with each change through the API, so it gets no digest.
+// accessSettings returns edge.DownlinkOptions.Settings for one link. usersReplicated reports whether the API of an
+// earlier release has changed access.password_file. Its copies on edge nodes have then fallen behind, so it gets no digest.
 func accessSettings(current func() *config.Config, digests *fileDigests, usersReplicated func() bool) func() string {
 	var known *config.Config
 	var text string

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
@@ -123,6 +124,17 @@ func (c *Files) upload(name string) error {
 		}
 	}
 	return nil
+}
+
+// replace gives a file a new content, once a quorum has that on disk.
+func (c *Files) replace(name string, content []byte) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.term.PutFile(name, content); err != nil {
+		return notReplicated(err)
+	}
+	i := slices.IndexFunc(c.files, func(f *file) bool { return f.name == name })
+	return wholefile.Replace(c.files[i].path, content, wholefile.Own)
 }
 
 func (c *Files) uploadLocked(f *file) error {

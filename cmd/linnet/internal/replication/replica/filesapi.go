@@ -5,9 +5,7 @@ import (
 	"sync"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
-	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/rest"
-	"github.com/linnetmq/linnet/rest/adapt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -76,56 +74,4 @@ func (b *sharedBans) restore(before []apitypes.Ban) (err error) {
 		err = errors.Join(err, b.Bans.Add(ban))
 	}
 	return err
-}
-
-// Manage wraps the users in o so that changes to the password file are committed. reload makes the broker read that file.
-func (c *Configuration) Manage(o *rest.Options, reload func()) {
-	if users, ok := o.UserFile.(searchableUsers); ok {
-		o.UserFile = sharedUsers{users, c, reload}
-	}
-}
-
-// searchableUsers is what package access provides: the password file, or else the user database.
-type searchableUsers interface {
-	rest.UserFile
-	rest.UserFinder
-}
-
-// sharedUsers is a password file whose changes are committed.
-type sharedUsers struct {
-	searchableUsers
-	config *Configuration
-	reload func()
-}
-
-// Set adds or changes a user everywhere.
-func (u sharedUsers) Set(username, password string) (replaced bool, err error) {
-	return u.change(func(f rest.UserFile) (bool, error) { return f.Set(username, password) })
-}
-
-// SetReadOnly is like Set, and also prohibits the user from publishing.
-func (u sharedUsers) SetReadOnly(username, password string) (replaced bool, err error) {
-	return u.change(func(f rest.UserFile) (bool, error) { return f.SetReadOnly(username, password) })
-}
-
-// Delete removes a user everywhere.
-func (u sharedUsers) Delete(username string) (found bool, err error) {
-	return u.change(func(f rest.UserFile) (bool, error) { return f.Delete(username) })
-}
-
-func (u sharedUsers) change(do func(rest.UserFile) (bool, error)) (existed bool, err error) {
-	err = u.config.editUsers(func(path string) error {
-		file, err := passwd.Open(path, nil)
-		if err == nil {
-			existed, err = do(adapt.UserFile(path, file))
-		}
-		return err
-	})
-	if errors.Is(err, errNoPasswordFile) { // the user database is in the store
-		return do(u.searchableUsers)
-	}
-	if err == nil {
-		u.reload()
-	}
-	return existed, err
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// managedUsers is the format of datadir.ManagedUsersFile.
+// managedUsers is the format of datadir.ManagedUsersFile, which an archive has until the users of an earlier release are moved.
 type managedUsers struct {
 	Deployed string            `json:"deployed"` // see part
 	Content  []byte            `json:"content"`
@@ -133,7 +133,7 @@ func (c *Configuration) restoreUsersLocked(e *entry) error {
 		return nil
 	}
 	p.Managed, p.Deployed = true, archived.Deployed
-	if sum := revisions.Digest(archived.Content); p.Digest == sum || p.MayBeRedeployed(p.Digest) {
+	if sum := revisions.Digest(archived.Content); p.Digest == sum || p.Deployed == "" || p.Deployed == p.Digest {
 		p = p.With(sum, archived.Content, e.Version)
 		p.Shadowed, p.ByHand = archived.Shadowed, archived.ByHand
 	} else {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
 func TestRestoredStateOutlivesFirstLeader(t *testing.T) {
@@ -15,8 +17,9 @@ func TestRestoredStateOutlivesFirstLeader(t *testing.T) {
 	node, term := alone(t)
 	original := newSite(t, node, "yaml", yaml, "users", ann+bob)
 	original.lead(term)
-	_, err := sharedUsers{config: original.Configuration, reload: func() {}}.Delete("ann")
-	original.must(err)
+	p := original.entry.Parts[config.GeneralPasswordFile] // as if the API of release 0.8 had deleted ann
+	p.Managed, p.Deployed = true, p.Digest
+	original.entry.Parts[config.GeneralPasswordFile] = p.With(revisions.Digest([]byte(bob)), []byte(bob), 1)
 	original.must(term.PutRevoked([]string{"stolen"}))
 	archived, err := original.ArchivedState()
 	original.must(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -16,6 +15,26 @@ var items = []item{
 		release: "0.9", name: "run-time changes in the configuration file", find: changesInConfigFile,
 		text: "the first start moves them to the data directory, and gives the file its deployed content; no value changes, " +
 			`and "linnet config export" prints them`,
+	},
+	{
+		release: "0.9", name: "logins that a file defines", find: loginsInFiles,
+		text: `the API answers 409 instead of changing them; edit the file, ban the user, or run "linnet users convert"`,
+	},
+	{
+		release: "0.9", name: "users that the API saved in the password file", find: movedUsers(usersOfAPI),
+		text: "they move to api-users in the data directory, with the same passwords; before a rollback, append that file to the password file",
+	},
+	{
+		release: "0.9", name: "passwords that were changed at run time", find: movedUsers(changedUsers),
+		text: "remove these users from the deployed password file, whose lines for them have no effect and are reported as errors",
+	},
+	{
+		release: "0.9", name: "users that were deleted at run time", find: movedUsers(deletedUsers),
+		text: "they get a permanent ban; remove them from the deployed password file, and then remove their bans",
+	},
+	{
+		release: "0.9", name: "users of unknown origin", find: movedUsers(unknownUsers),
+		text: "they stay in the password file; add them to the deployed one, or the next deployment removes them",
 	},
 	{
 		release: "0.9", name: "sessions of removed users", find: filesWithUsers,
@@ -72,8 +91,4 @@ func webhooksWithoutStore(_ context.Context, in *Installation) ([]string, error)
 		return nil, nil
 	}
 	return []string{"webhooks"}, nil
-}
-
-func changesInConfigFile(_ context.Context, in *Installation) ([]string, error) {
-	return revisions.ChangesToMove(in.Config)
 }

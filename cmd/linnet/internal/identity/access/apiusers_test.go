@@ -1,0 +1,105 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// ownersModel is what the operator has granted, by username. It knows nothing about hashes.
+type ownersModel struct {
+	*userBroker
+	now         *policy
+	file, ofAPI map[string]string // the passwords
+	deployed    string
+}
+
+// regenerate writes the file as a deployment tool does: with new salts.
+func (m *ownersModel) regenerate() {
+	m.deployed = "# generated\n"
+	for _, name := range slices.Sorted(maps.Keys(m.file)) {
+		hash, err := passwd.Hash(passwd.PBKDF2SHA512, []byte(m.file[name]))
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		m.deployed += name + ":" + hash + "\n"
+	}
+	m.deploy("users", m.deployed)
+	m.now.ReloadPasswords()
+}
+
+// callAPI sets a password, or deletes the user for "". Only a call that succeeds grants or removes anything.
+func (m *ownersModel) callAPI(name, password string) (err error) {
+	users := currentUsers{m.now.Access}
+	refused := m.file[name] != "" && (m.ofAPI[name] == "" || password == "")
+	if password == "" {
+		_, err = users.Delete(name)
+	} else {
+		_, err = users.Set(name, password)
+	}
+	switch {
+	case refused && (err == nil || !strings.Contains(err.Error(), m.expand("DIR/users")+":")):
+		return errors.Join(errors.New("want a refusal that names the line"), err)
+	case refused:
+		return nil
+	}
+	m.ofAPI[name] = password
+	return err
+}
+
+// A password that its owner has removed or replaced never works again, the others always do, and the file is never written.
+func TestLoginsHaveOneOwner(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(need.Quick(t, 1, 3)) {
+		b := newConfiguredBroker(t, withListener("access: {password_file: DIR/users}"), "")
+		m := &ownersModel{userBroker: b, now: b.policy, file: map[string]string{"ann": "first"}, ofAPI: map[string]string{}}
+		random, used, history := rand.New(rand.NewPCG(seed, 0)), map[string][]string{"ann": {"first"}}, ""
+		m.regenerate()
+		for step := range 24 {
+			name, password := []string{"ann", "bob"}[random.IntN(2)], fmt.Sprint("password", step)
+			event := []string{"file sets", "file removes", "API sets", "API deletes", "regenerate", "restart"}[random.IntN(6)]
+			history += event + " " + name + "; "
+			var err error
+			switch event {
+			case "file sets":
+				m.file[name] = password
+				used[name] = append(used[name], password)
+				m.regenerate()
+			case "file removes":
+				delete(m.file, name)
+				m.regenerate()
+			case "API sets":
+				used[name] = append(used[name], password)
+				err = m.callAPI(name, password)
+			case "API deletes":
+				err = m.callAPI(name, "")
+			case "regenerate":
+				m.regenerate()
+			default:
+				m.now = b.restart()
+			}
+			if text, _ := os.ReadFile(b.expand("DIR/users")); err != nil || string(text) != m.deployed {
+				t.Fatalf("%s%v; the file has %q", history, err, text)
+			}
+			for name, passwords := range used {
+				want := m.ofAPI[name]
+				if want == "" {
+					want = m.file[name]
+				}
+				for _, password := range append(slices.Clone(passwords[max(0, len(passwords)-2):]), want) {
+					if ok, _, _ := m.now.generalFile().file.Verify(name, []byte(password)); ok != (password == want && want != "") {
+						t.Fatalf("%s%s logs in with %q: %t", history, name, password, ok)
+					}
+				}
+			}
+		}
+	}
+}
