@@ -100,6 +100,4 @@ func (c currentUsers) Delete(username string) (found bool, err error) {
 	return withUsers(c, func(users rest.UserFile) (bool, error) { return users.Delete(username) })
 }
 
-var (
-	_ rest.UserFinder = currentUsers{}
-)
+var _ rest.UserFinder = currentUsers{}
