@@ -92,7 +92,7 @@ func (s *site) load() (*config.Config, error) {
 	if err == nil {
 		err = cfg.Validate()
 	}
-	return cfg, err
+	return effective(cfg, err)
 }
 
 func (s *site) start() {
