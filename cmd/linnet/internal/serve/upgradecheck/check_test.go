@@ -104,7 +104,7 @@ func TestItems(t *testing.T) {
 		{settings: webhook + "store: {engine: none}", change: memory},
 		{settings: "store: {engine: none}"},
 	} {
-		r := run(t.Context(), installationOf(t, tt.settings, map[string]string{"/node": tt.node}), oldestRelease, items)
+		r := run(t.Context(), installationOf(t, tt.settings, map[string]string{"/node": tt.node, "/bans": "{}"}), oldestRelease, items)
 		if subjects(r.Changes) != tt.change || subjects(r.Uninspected) != tt.uninspected {
 			t.Errorf("%+v: got %q", tt, r)
 		}
