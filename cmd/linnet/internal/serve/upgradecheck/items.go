@@ -3,6 +3,7 @@ package upgradecheck
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -10,7 +11,11 @@ import (
 
 // items has a row for each entry under "Action required" in the changelog, unless "config check" always warns about it,
 // or it concerns only a rollback, a deployment tool or a program that uses the API.
-var items = []item{
+var items = slices.Concat(
+	generalItems,
+)
+
+var generalItems = []item{
 	{
 		release: "0.9", name: "run-time changes in the configuration file", find: changesInConfigFile,
 		text: "the first start moves them to the data directory, and gives the file its deployed content; no value changes, " +
