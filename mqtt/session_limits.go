@@ -62,8 +62,8 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 func (s *session) ownLimits() queueLimits {
 	c := &s.server.current.Load().Capabilities
 	if s.collector != nil {
-		if o := s.collector.options.Load(); o != nil {
-			return queueLimits{messages: o.MaximumMessages, bytes: o.MaximumBytes, policy: o.QueuePolicy}
+		if limits, ok := s.collectorLimits(); ok {
+			return limits
 		}
 	}
 	if s.durable() || s.backlog != nil && s.server.keepsConnections() { // a stored clean session must last through a pause
@@ -223,14 +223,8 @@ func (s *session) warnFull() {
 	}
 	s.warnedFull = true
 	key, limit := s.limitReached()
-	if s.groupQueue() != nil {
-		s.server.log.Warn("consumer group queue full; dropping or refusing messages according to queue.policy",
-			"client_id", s.clientID, "key", key, "limit", limit)
-		return
-	}
 	if s.collector != nil {
-		s.server.log.Warn("bridge queue full; dropping or refusing messages according to queue.policy",
-			"client_id", s.clientID, "key", key, "limit", limit)
+		s.warnCollectorFull(key, limit)
 		return
 	}
 	s.server.log.Warn("session queue full; dropping or refusing messages according to queues.policy",
@@ -249,13 +243,7 @@ func (s *session) resetFullWarning() {
 // limitReached returns the limit that the queue has reached, and the name of the linnet option that sets it.
 // s.mu is held.
 func (s *session) limitReached() (key string, limit int64) {
-	limits, kind := s.ownLimits(), "queues."
-	switch {
-	case s.collector != nil:
-		kind = "queue." // an option of the bridge
-	case s.durable():
-		kind = "queues.durable_"
-	}
+	limits := s.ownLimits()
 	messages, bytes := float64(s.queued())/float64(limits.messages), float64(s.queuedBytes())/float64(limits.bytes)
 	switch {
 	case max(messages, bytes) < 1 && (s.server.memory.atMaximumQueued() || s.tenant().exceedsQueueShare()):
@@ -267,9 +255,20 @@ func (s *session) limitReached() (key string, limit int64) {
 	case messages < 1 && s.memoryRoom() < min(s.queue.bytes, limits.bytes-s.queuedBytes()):
 		return "limits.memory_budget", s.server.current.Load().MemoryBudget
 	case messages >= bytes:
-		return kind + "maximum_messages", int64(limits.messages)
+		return s.limitKey("maximum_messages"), int64(limits.messages)
 	}
-	return kind + "maximum_bytes", limits.bytes
+	return s.limitKey("maximum_bytes"), limits.bytes
+}
+
+// limitKey returns the linnet option behind the session's own limit of that name.
+func (s *session) limitKey(name string) string {
+	switch {
+	case s.collector != nil:
+		return s.collectorLimitKey(name)
+	case s.durable():
+		return "queues.durable_" + name
+	}
+	return "queues." + name
 }
 
 // Values of session.queueLevel.
