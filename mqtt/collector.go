@@ -103,7 +103,7 @@ func (o *CollectorOptions) Check() error {
 		return errors.New("MaximumMessages and MaximumBytes must not be negative")
 	case o.Outcomes != 0 && o.QueuePolicy == RejectPublish:
 		return errors.New("an outcome cannot be rejected; use DropNewest or DropOldest")
-	case o.QueuePolicy != DropNewest && o.QueuePolicy != DropOldest && o.QueuePolicy != RejectPublish:
+	case o.QueuePolicy != DefaultQueuePolicy && o.QueuePolicy != DropNewest && o.QueuePolicy != DropOldest && o.QueuePolicy != RejectPublish:
 		return fmt.Errorf("invalid QueuePolicy %d; use DropNewest, DropOldest or RejectPublish", o.QueuePolicy)
 	}
 	return nil

@@ -66,6 +66,7 @@ type Server struct {
 	willExtension  willExtension
 	awaited        awaitedSessions
 	repair         storeRepair
+	spaceReporter  SpaceReporter // options.Store, if it is one
 	epoch          storeEpoch
 	coalescer      flushCoalescer
 	keys           atomic.Uint64
@@ -158,6 +159,7 @@ func New(opts *Options) *Server {
 	s.refusedHooks = make(map[string]error)
 	s.options, s.invalid = opts.withDefaults()
 	s.storeOptions(s.options)
+	s.spaceReporter, _ = s.options.Store.(SpaceReporter)
 	s.clock = clock.New(s.options.WallClock)
 	s.SetMaximumClients(s.options.Capabilities.MaximumClients)
 	s.maximumSessionExpiry.Store(s.options.Capabilities.MaximumSessionExpiryInterval)

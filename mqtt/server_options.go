@@ -267,6 +267,10 @@ type Capabilities struct {
 	// session; default 100,000 and 256 MiB.
 	MaximumDurableQueueMessages int
 	MaximumDurableQueueBytes    int64
+	// GuaranteedQueueBytes is the size up to which a queue without a configured limit is never full; default 64 MiB.
+	// Beyond it, a stored queue is full when it is larger than the space that is left in the Store. If that is unknown
+	// (see SpaceReporter), or there is no Store, it is full at four times this size.
+	GuaranteedQueueBytes int64
 	// MaximumDurableQueueAge limits how long a QoS 1 or 2 message may stay queued for a durable session, by
 	// capping its Message Expiry Interval for those receivers. 0, the default, means no limit.
 	MaximumDurableQueueAge time.Duration
@@ -317,8 +321,11 @@ type Compatibilities struct {
 type QueuePolicy byte
 
 const (
+	// DefaultQueuePolicy is DropNewest at a limit that has been set. At any other limit it leaves no gap: a client's
+	// session ends, and the queue of a collector or consumer group refuses publishers.
+	DefaultQueuePolicy QueuePolicy = iota
 	// DropNewest drops the arriving message.
-	DropNewest QueuePolicy = iota
+	DropNewest
 	// DropOldest drops the oldest queued message. While that is being written or read, the queue can exceed its limit.
 	DropOldest
 	// DisconnectSlow disconnects the client (0x97) and drops the message.
@@ -369,6 +376,7 @@ func (c *Capabilities) setDefaults() {
 	setDefault(&c.MinimumProtocolVersion, byte(packets.V31))
 	setDefault(&c.MaximumSubscriptionsPerClient, 1_000_000)
 	setDefault(&c.MaximumClientWritesPending, 4<<20)
+	setDefault(&c.GuaranteedQueueBytes, 64<<20)
 	setDefault(&c.MaximumQueueMessages, 1000)
 	setDefault(&c.MaximumQueueBytes, 64<<20)
 	setDefault(&c.MaximumDurableQueueMessages, 100_000)
@@ -427,7 +435,7 @@ func (o *Options) validate() error {
 		return fmt.Errorf("capabilities: MaximumMessageExpiryInterval is %d; must be 0 to %d seconds", c.MaximumMessageExpiryInterval, uint32(math.MaxUint32))
 	case c.MaximumDurableQueueAge < 0 || c.MaximumQueuedMessages < 0 || c.MaximumSubscriptionsPerClient < 0 || c.MaximumClientWritesPending < 0 || c.MaximumQueueMessages < 0 || c.MaximumQueueBytes < 0 ||
 		c.MaximumDurableQueueMessages < 0 || c.MaximumDurableQueueBytes < 0 || o.MemoryBudget < 0 || c.MaximumDelayedMessages < 0 || c.MaximumDelayedBytes < 0 ||
-		c.MaximumDelayedMessagesPerPublisher < 0 || c.MaximumDelayedBytesPerPublisher < 0 || c.MaximumHistoryTopics < 0:
+		c.MaximumDelayedMessagesPerPublisher < 0 || c.MaximumDelayedBytesPerPublisher < 0 || c.MaximumHistoryTopics < 0 || c.GuaranteedQueueBytes < 0:
 		return fmt.Errorf("options: limits must not be negative")
 	}
 	for listener, size := range o.ListenerPacketSize {

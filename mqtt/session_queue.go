@@ -1,5 +1,7 @@
 package mqtt
 
+import "math"
+
 // queue is a session's in-memory FIFO of deliveries, limited by count and bytes. It knows nothing of locks,
 // clocks or clients.
 //
@@ -15,6 +17,9 @@ type queue struct {
 	qos0     int // how many of them are QoS 0
 	expiries *expiries
 }
+
+// noMessageLimit is queueLimits.messages for a queue that is limited only by its size.
+const noMessageLimit = math.MaxInt32
 
 type queueLimits struct {
 	messages int
