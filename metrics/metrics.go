@@ -87,6 +87,7 @@ var scalarMetrics = []scalarMetric{
 	gauge("clients_connected", "Connected clients.", func(s *mqtt.Stats) int64 { return s.ClientsConnected }),
 	gauge("clients_connected_maximum", "Peak number of connected clients.", func(s *mqtt.Stats) int64 { return s.ClientsMaximum }),
 	gauge("sessions_offline", "Offline sessions.", func(s *mqtt.Stats) int64 { return s.ClientsDisconnected }),
+	counter("sessions_full_total", "Sessions that had to end because their queues were full.", func(s *mqtt.Stats) int64 { return s.SessionsFull }),
 	gauge("subscriptions", "Subscriptions.", func(s *mqtt.Stats) int64 { return s.Subscriptions }),
 	gauge("retained_bytes", "Memory used by retained messages.", func(s *mqtt.Stats) int64 { return s.RetainedBytes }),
 	gauge("retained_messages", "Retained messages.", func(s *mqtt.Stats) int64 { return s.Retained }),

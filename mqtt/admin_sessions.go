@@ -41,8 +41,16 @@ type SessionInfo struct {
 	// Queued is the number of messages waiting for room in the in-flight window or for a connection.
 	Queued, QueuedMaximum           int
 	QueuedBytes, QueuedBytesMaximum int64
-	// QueuePolicy specifies what happens when the queue reaches these limits.
+	// QueuePolicy specifies what happens when the queue reaches these limits. With DefaultQueuePolicy, a client's session
+	// ends at QueuedBytesMaximum.
 	QueuePolicy QueuePolicy
+	// Full reports whether that has happened: the session takes no more QoS 1 and 2 messages, and ends when it has
+	// delivered the queued ones.
+	Full bool
+	// QueueUsage is the share of its limits that the queue uses, from 0 to 1. DefaultLimit reports whether the operator
+	// has set no limit for it; see Capabilities.GuaranteedQueueBytes.
+	QueueUsage   float64
+	DefaultLimit bool
 	// RaisesQoS0 reports whether QoS 0 messages are delivered at QoS 1, and so are queued too:
 	// the session belongs to a Collector.
 	RaisesQoS0 bool
@@ -112,6 +120,8 @@ const (
 	SessionsByLag
 	// SessionsByLost is like SessionsByDropped, but does not count withheld deliveries.
 	SessionsByLost
+	// SessionsByQueueUsage lists the session with the greatest SessionInfo.QueueUsage first.
+	SessionsByQueueUsage
 )
 
 // SessionQuery selects the sessions to list. The zero value lists the first hundred.
@@ -346,6 +356,11 @@ func (s *session) rank(order SessionOrder, shard int) rank {
 	case SessionsByLost:
 		lost := s.losses()
 		at.N = lost.Withheld() - lost.Total()
+	case SessionsByQueueUsage:
+		_ = s.openQueue() // a failure is logged
+		s.mu.Lock()
+		at.N = -int64(1e6 * s.queueUsage())
+		s.mu.Unlock()
 	case SessionsByClientID:
 	}
 	return at
@@ -356,12 +371,13 @@ func (s *session) info() SessionInfo {
 	_ = s.openQueue() // a failure is logged, and the other fields are still valid
 	s.mu.Lock()
 	c := s.client
-	limits := s.withTenantQuota(s.adjustLimits(s.ownLimits(), false), false)
+	limits := s.reportedLimits()
 	info := SessionInfo{
 		ClientID: s.clientID, Username: s.username, Version: s.version, Connected: c != nil,
 		SessionExpiryInterval: s.effectiveExpiry(), Subscriptions: s.subscriptions.len(),
 		Queued: s.queued(), QueuedMaximum: limits.messages,
 		QueuedBytes: s.queuedBytes(), QueuedBytesMaximum: limits.bytes, QueuePolicy: limits.policy,
+		Full: s.isSealed(), QueueUsage: s.queueUsage(), DefaultLimit: s.hasDefaultLimit(),
 		RaisesQoS0: s.collector.keepsQoS0(),
 		Inflight:   int(s.window.used), InflightMaximum: int(s.server.current.Load().Capabilities.MaximumInflight),
 		InflightReceived: len(s.qos2.received), Lost: s.losses(),

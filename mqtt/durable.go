@@ -46,7 +46,16 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 		s.unlockFor(r)
 		return
 	}
-	if !s.makeRoom(&d, s.limitsFor(&d, pub)) {
+	limits := s.limitsFor(&d, pub)
+	fits := s.isSealed() && !pub.isMove || s.makeRoom(&d, limits)
+	if !fits && s.sealsAt(&d, limits) {
+		s.markSealed()
+	}
+	if s.isSealed() && s.dropIfSealed(pub, &d) { // checked last, since makeRoom may release the lock
+		s.unlockFor(r)
+		return
+	}
+	if !fits {
 		s.discardArriving(pub, d, DropQueueFull)
 		s.unlockQueued(r, d.qos, true)
 		return

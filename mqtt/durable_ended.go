@@ -112,6 +112,9 @@ func (s *session) eraseLocked(changes *storeChanges) {
 	if b.reservation != nil {
 		putReservation(tx, b.sessionID, nil)
 	}
+	if s.isSealed() {
+		putNumber(tx, sealedNotebook, b.sessionID, 0)
+	}
 	if b.endedInStore = b.isDraining(); b.endedInStore {
 		tx.ResetSession(b.sessionID)
 		tx.PutSession(&StoredSession{

@@ -280,7 +280,9 @@ func (s *Server) restoreInflight(from *StoredMessage) bool {
 	case m.expired(s.clock.Now()):
 		s.stats.undelivered(DropExpired, 1, sess)
 	default:
-		sess.enqueueLocked(d, sess.limitsFor(&d, &publication{admitted: true})) // it was accepted before the restart
+		limits := sess.limitsFor(&d, &publication{admitted: true}) // it was accepted before the restart
+		limits.admitted = limits.admitted || sess.sealsAt(&d, limits)
+		sess.enqueueLocked(d, limits)
 	}
 	return true
 }

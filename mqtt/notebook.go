@@ -54,10 +54,10 @@ type NoteTx interface {
 
 // Notebook returns the notebook with the given name, which is empty until something is written to it. The
 // server's internal notebooks are read-only: "delayed", "exclusive", "messages", "$tenants",
-// "$workers", "$epoch", and those that begin with "members/".
+// "$workers", "$epoch", "$full", and those that begin with "members/".
 func (s *Server) Notebook(name string) *Notebook {
 	n := s.internalNotebook(name)
-	n.readOnly = strings.HasPrefix(name, "members/") || name == EpochNotebook ||
+	n.readOnly = strings.HasPrefix(name, "members/") || name == EpochNotebook || name == sealedNotebook ||
 		slices.Contains([]string{delayedNotebook, exclusiveNotebook, messagesNotebook, tenantsNotebook, reservationsNotebook}, name)
 	return n
 }

@@ -260,11 +260,11 @@ type Capabilities struct {
 	// QoS 0 messages to it are dropped.
 	MaximumClientWritesPending int32
 	// MaximumQueueMessages and MaximumQueueBytes limit the queue of a session that ends with its connection;
-	// default 1,000 and 64 MiB.
+	// by default, it may have any number of messages, and GuaranteedQueueBytes.
 	MaximumQueueMessages int
 	MaximumQueueBytes    int64
 	// MaximumDurableQueueMessages and MaximumDurableQueueBytes limit the queue of a durable (persistent)
-	// session; default 100,000 and 256 MiB.
+	// session; by default, only the space does (see GuaranteedQueueBytes).
 	MaximumDurableQueueMessages int
 	MaximumDurableQueueBytes    int64
 	// GuaranteedQueueBytes is the size up to which a queue without a configured limit is never full; default 64 MiB.
@@ -278,7 +278,7 @@ type Capabilities struct {
 	// the limit, a non-empty queue counts as full and QueuePolicy applies; an empty queue still accepts one
 	// message. 0, the default, means no limit.
 	MaximumQueuedMessages int64
-	// QueuePolicy specifies what happens at those limits; default DropNewest.
+	// QueuePolicy specifies what happens at those limits; see DefaultQueuePolicy.
 	QueuePolicy QueuePolicy
 	// QueueQoS0Messages queues QoS 0 messages for offline durable sessions.
 	QueueQoS0Messages bool
@@ -322,7 +322,8 @@ type QueuePolicy byte
 
 const (
 	// DefaultQueuePolicy is DropNewest at a limit that has been set. At any other limit it leaves no gap: a client's
-	// session ends, and the queue of a collector or consumer group refuses publishers.
+	// session ends with 0x97, and the queue of a collector or consumer group refuses publishers. A durable session
+	// first delivers what it has. That state survives a restart if the Store is a NoteStore.
 	DefaultQueuePolicy QueuePolicy = iota
 	// DropNewest drops the arriving message.
 	DropNewest
@@ -377,10 +378,6 @@ func (c *Capabilities) setDefaults() {
 	setDefault(&c.MaximumSubscriptionsPerClient, 1_000_000)
 	setDefault(&c.MaximumClientWritesPending, 4<<20)
 	setDefault(&c.GuaranteedQueueBytes, 64<<20)
-	setDefault(&c.MaximumQueueMessages, 1000)
-	setDefault(&c.MaximumQueueBytes, 64<<20)
-	setDefault(&c.MaximumDurableQueueMessages, 100_000)
-	setDefault(&c.MaximumDurableQueueBytes, 256<<20)
 }
 
 // copyListenerOptions replaces the options that are set per listener with copies of those in from.

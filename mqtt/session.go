@@ -21,6 +21,7 @@ import (
 //	session_deliver.go        accepting a delivery from a publisher
 //	session_queue.go          the in-memory queue (for the stored one, see durable.go)
 //	session_limits.go         queue limits and flow control
+//	session_full.go           ending a session that is full
 //	session_line.go           the order of outgoing messages
 //	session_send.go           sending and resending
 //	session_window.go         the in-flight window
@@ -57,11 +58,12 @@ type session struct {
 	ending           bool            // it ends with the connection that just detached; nobody may attach
 	deletedOnline    bool            // deleteSession has closed its connection, whose OnDisconnect reports the end
 	ended            bool
-	offlineCounted   bool          // it is counted as offline in Stats
-	runningCallbacks bool          // a goroutine is running callbacks
-	streamPaused     bool          // pausing between bursts of retained messages
-	pubrelsSentEarly bool          // the PUBRELs in resend have been sent ahead of blocked PUBLISH packets
-	warnedFull       bool          // the warning about a full queue has been logged
+	offlineCounted   bool // it is counted as offline in Stats
+	runningCallbacks bool // a goroutine is running callbacks
+	streamPaused     bool // pausing between bursts of retained messages
+	pubrelsSentEarly bool // the PUBRELs in resend have been sent ahead of blocked PUBLISH packets
+	warnedFull       bool // the warning about a full queue has been logged
+	seal             sealState
 	expiry           atomic.Uint32 // Session Expiry Interval in seconds; changes under mu
 	client           *Client       // the current Network Connection, nil when offline
 	subscriptions    subscriptionSet
@@ -115,6 +117,9 @@ func (s *session) unlock() { s.unlockFor(nil) }
 func (s *session) unlockFor(r *router) {
 	if s.backlog != nil && s.backlog.tx != nil {
 		s.commitLocked()
+	}
+	if s.seal == sealStored {
+		s.endIfDelivered()
 	}
 	s.updateQueueLevel()
 	s.flushTally()

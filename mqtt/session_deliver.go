@@ -42,6 +42,10 @@ func (s *session) deliver(pub *publication, d delivery) {
 		s.unlockFor(pub.router)
 		return
 	}
+	if s.isSealed() && s.dropIfSealed(pub, &d) {
+		s.unlockFor(pub.router)
+		return
+	}
 	c := s.online.Load()
 	if c != nil && s.mayPass(c, &d) {
 		s.sendLocked(c, d, pub)
@@ -51,7 +55,11 @@ func (s *session) deliver(pub *publication, d delivery) {
 	if pub.dup {
 		d.state = unsent // see Server.PurgeQueue
 	}
-	full := s.enqueueLocked(d, s.limitsFor(&d, pub))
+	limits := s.limitsFor(&d, pub)
+	full := s.enqueueLocked(d, limits)
+	if pub.isMove {
+		s.sealIfOverfull(&d, limits)
+	}
 	s.unlockQueued(pub.router, d.qos, full)
 }
 
@@ -88,7 +96,7 @@ func (s *session) sendZeroCopy(pub *publication, rc *receiver, qos byte, retain 
 	}
 	s.mu.Lock()
 	c := s.online.Load()
-	ok = c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.ending && !s.ended && !s.runningCallbacks && len(s.callbacks) == 0 &&
+	ok = c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.ending && !s.ended && !s.isSealed() && !s.runningCallbacks && len(s.callbacks) == 0 &&
 		s.lineIsEmpty() && s.hasRoom(c) && s.transmitZeroCopy(c, pub, rc, qos, retain)
 	s.unlock()
 	return ok
@@ -138,7 +146,9 @@ func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
 		case gone.queued():
 			s.discardLocked(gone, reason)
 		default:
-			full = true
+			if full = true; s.sealsAt(&gone, limits) {
+				s.markSealed()
+			}
 			s.discardUncounted(gone, reason)
 		}
 	})

@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"cmp"
+
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -19,7 +21,7 @@ func (s *session) adjustLimits(limits queueLimits, moves bool) queueLimits {
 		return limits
 	}
 	if s.backlog == nil {
-		limits = s.withMemoryRoom(limits)
+		limits = s.withPolicyOf(limits, s.withMemoryRoom(limits).bytes, s.server.hasChosenBudget())
 	}
 	if s.server.current.Load().Capabilities.MaximumQueuedMessages > 0 && (s.server.memory.queuesFull() || s.tenant().exceedsQueueShare()) {
 		limits.messages = min(limits.messages, max(1, s.queued()))
@@ -30,10 +32,34 @@ func (s *session) adjustLimits(limits queueLimits, moves bool) queueLimits {
 // withTenantQuota applies the quota of the session's tenant, if it has one. A move is always within it.
 func (s *session) withTenantQuota(limits queueLimits, withinQuota bool) queueLimits {
 	if t := s.tenant(); t != nil && !withinQuota {
-		limits.bytes = min(limits.bytes, s.queuedBytes()+max(0, t.queueRoom()))
+		return s.withPolicyOf(limits, s.queuedBytes()+max(0, t.queueRoom()), true)
 	}
 	return limits
 }
+
+// withPolicyOf lowers the size limit to bytes. If that is the lower one, it also decides what DefaultQueuePolicy
+// means for a client's session, by whether the operator has chosen it.
+func (s *session) withPolicyOf(limits queueLimits, bytes int64, isChosen bool) queueLimits {
+	if bytes >= limits.bytes {
+		return limits
+	}
+	if limits.bytes = bytes; s.belongsToClient() {
+		limits.policy = s.server.current.Load().Capabilities.policyAt(isChosen)
+	}
+	return limits
+}
+
+// policyAt returns the policy of a client's session at a size limit. It is DefaultQueuePolicy only if the session
+// ends there; see session_full.go.
+func (c *Capabilities) policyAt(isChosen bool) QueuePolicy {
+	if isChosen {
+		return cmp.Or(c.QueuePolicy, DropNewest)
+	}
+	return c.QueuePolicy
+}
+
+// hasChosenBudget reports whether the operator has set the memory budget.
+func (s *Server) hasChosenBudget() bool { return s.current.Load().MemoryBudget > 0 }
 
 // limitsFor returns the limits for d, a delivery of pub. It also marks a publisher that must be throttled.
 func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
@@ -42,12 +68,13 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	}
 	limits := s.limits(pub.isMove)
 	if s.backlog != nil && d.qos == 0 && !pub.isMove {
-		limits = s.withMemoryRoom(limits)
+		limits = s.withMemoryRoom(s.withoutStoreSpace(limits))
 	}
 	if !pub.withinQuota || d.qos == 0 { // an accepted message reaches all queues, even if the first ones use up the quota
 		limits = s.withTenantQuota(limits, pub.isMove)
 	}
 	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to reject it
+	limits.admitted = limits.admitted || pub.isMove && s.sealsAt(d, limits)       // see sealIfOverfull
 	if q := s.groupQueue(); q != nil && !pub.isMove {
 		limits = q.chargeReserve(d.msg, limits)
 	}
@@ -66,10 +93,61 @@ func (s *session) ownLimits() queueLimits {
 			return limits
 		}
 	}
-	if s.durable() || s.backlog != nil && s.server.keepsConnections() { // a stored clean session must last through a pause
-		return queueLimits{messages: c.MaximumDurableQueueMessages, bytes: c.MaximumDurableQueueBytes, policy: c.QueuePolicy}
+	messages, bytes := s.configuredLimits(c)
+	limits := queueLimits{messages: cmp.Or(messages, noMessageLimit), bytes: bytes, policy: c.policyAt(bytes > 0)}
+	switch {
+	case bytes > 0:
+	case s.backlog != nil || s.durable():
+		limits.bytes = s.server.queueSpace().limit()
+	default:
+		limits.bytes = c.GuaranteedQueueBytes
 	}
-	return queueLimits{messages: c.MaximumQueueMessages, bytes: c.MaximumQueueBytes, policy: c.QueuePolicy}
+	return limits
+}
+
+// configuredLimits returns the limits that the operator has set for a client's session; 0 means none.
+func (s *session) configuredLimits(c *Capabilities) (messages int, bytes int64) {
+	if s.durable() || s.backlog != nil && s.server.keepsConnections() { // a stored clean session must last through a pause
+		return c.MaximumDurableQueueMessages, c.MaximumDurableQueueBytes
+	}
+	return c.MaximumQueueMessages, c.MaximumQueueBytes
+}
+
+// withoutStoreSpace lowers the limits for a QoS 0 message to a stored session. It stays in memory, so the space in the
+// store is no measure for it. s.mu is held.
+func (s *session) withoutStoreSpace(limits queueLimits) queueLimits {
+	c := &s.server.current.Load().Capabilities
+	if _, bytes := s.configuredLimits(c); bytes == 0 && s.belongsToClient() {
+		limits.bytes = min(limits.bytes, s.backlog.bytes()+c.GuaranteedQueueBytes)
+	}
+	return limits
+}
+
+// reportedLimits returns the limits for SessionInfo. s.mu is held.
+func (s *session) reportedLimits() queueLimits {
+	return s.withTenantQuota(s.adjustLimits(s.ownLimits(), false), false)
+}
+
+// queueUsage returns SessionInfo.QueueUsage. s.mu is held.
+func (s *session) queueUsage() float64 {
+	switch {
+	case s.isSealed():
+		return 1
+	case s.queued() == 0:
+		return 0
+	}
+	limits := s.reportedLimits()
+	return min(1, max(float64(s.queued())/float64(max(1, limits.messages)), float64(s.queuedBytes())/float64(max(1, limits.bytes))))
+}
+
+// hasDefaultLimit reports whether the operator has set neither a number of messages nor a size for the queue.
+func (s *session) hasDefaultLimit() bool {
+	if s.collector != nil {
+		o := s.collector.options.Load()
+		return o != nil && o.MaximumBytes == 0 && (o.MaximumMessages == 0 || o.MaximumMessages >= noMessageLimit)
+	}
+	messages, bytes := s.configuredLimits(&s.server.current.Load().Capabilities)
+	return bytes == 0 && (messages == 0 || messages >= noMessageLimit)
 }
 
 // memoryQueueLimits returns the part of limits that the backlog leaves to the in-memory queue. s.mu is held.
@@ -91,6 +169,9 @@ func (s *session) fullFor(size int64, moves, withinQuota bool) bool {
 	defer s.unlock()
 	if s.openQueueLocked() != nil {
 		return false
+	}
+	if s.isSealed() {
+		return true
 	}
 	limits := s.withTenantQuota(s.limits(moves), withinQuota)
 	fits := func() bool { return limits.allow(s.queued()-s.queue.qos0, s.queuedBytes(), size) }
@@ -218,7 +299,7 @@ func (c *Client) overflowed() {
 
 // warnFull logs that the queue is full, and not again until it has drained to half. s.mu is held.
 func (s *session) warnFull() {
-	if s.warnedFull || !s.server.limitedWarnings.allows() {
+	if s.warnedFull || s.isSealed() || !s.server.limitedWarnings.allows() {
 		return
 	}
 	s.warnedFull = true
@@ -275,7 +356,8 @@ func (s *session) limitKey(name string) string {
 const (
 	levelEmpty = uint32(iota)
 	levelSome
-	levelBusy // other subscribers of a shared subscription should get new messages
+	levelBusy   // other subscribers of a shared subscription should get new messages
+	levelSealed // it takes no new ones; see session_full.go
 )
 
 // updateQueueLevel updates queueLevel. For an offline session, unacknowledged messages count too. s.mu is
@@ -290,6 +372,9 @@ func (s *session) updateQueueLevel() {
 	} else if s.client == nil && s.window.used > 0 {
 		level = levelSome
 	}
+	if s.isSealed() {
+		level = levelSealed
+	}
 	if q := s.groupQueue(); q != nil {
 		q.countStored()
 	}
@@ -302,7 +387,7 @@ func (s *session) updateQueueLevel() {
 // backlog keeps in memory, and low enough that every queue still has room.
 func (c *Capabilities) busyThreshold() queueLimits {
 	return queueLimits{
-		messages: min(maximumLoaded, c.MaximumQueueMessages, c.MaximumDurableQueueMessages),
-		bytes:    min(maximumLoadedBytes, c.MaximumQueueBytes/2, c.MaximumDurableQueueBytes/2),
+		messages: min(maximumLoaded, cmp.Or(c.MaximumQueueMessages, noMessageLimit), cmp.Or(c.MaximumDurableQueueMessages, noMessageLimit)),
+		bytes:    min(maximumLoadedBytes, cmp.Or(c.MaximumQueueBytes, c.GuaranteedQueueBytes)/2, cmp.Or(c.MaximumDurableQueueBytes, c.GuaranteedQueueBytes)/2),
 	}
 }

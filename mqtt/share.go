@@ -208,7 +208,7 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 	moves := pub.isMove
 	again := moves || among.except != nil // the message comes from another session
 	able := func(m *subscription) bool {
-		if m.session == among.except || again && m.session.isEnding() { // two ending sessions would pass it back and forth forever
+		if m.session == among.except || again && (m.session.isEnding() || m.isSealed() && !m.session.durable()) { // two ending sessions would pass it back and forth forever
 			return false
 		}
 		if among.only != nil && m.session != among.only || among.fitting && (!m.isConnected() || !m.fitsPacketSize(among.size)) {
@@ -251,16 +251,28 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 			m = g.chooseWithRoom(&c, keeps, hasRoom)
 		}
 		if m == nil && !among.connected && (pub.admitted || s.current.Load().Capabilities.QueuePolicy != RejectPublish) {
-			c.connected = true
-			if m = g.choose(&c, online); m == nil {
-				c.connected = false
-				m = g.choose(&c, keeps)
-			}
+			m = g.chooseFull(&c, online, keeps)
 		}
 		if m != nil || g.subscribers.changes.Load() == before {
 			return m
 		}
 	}
+}
+
+// chooseFull chooses among subscribers that are all full. A sealed one comes last, so that no subscriber's session
+// continues as if nothing had been lost.
+func (g *shareGroup) chooseFull(c *choice, online, keeps func(*subscription) bool) *subscription {
+	for _, sealed := range [...]bool{false, true} {
+		c.connected = true
+		if m := g.choose(c, func(m *subscription) bool { return m.isSealed() == sealed && online(m) }); m != nil {
+			return m
+		}
+		c.connected = false
+		if m := g.choose(c, func(m *subscription) bool { return (sealed || !m.isSealed()) && keeps(m) }); m != nil {
+			return m
+		}
+	}
+	return nil
 }
 
 // chooseWithRoom chooses among the subscribers whose queue is not full.
@@ -274,8 +286,11 @@ func (g *shareGroup) chooseWithRoom(c *choice, able, hasRoom func(*subscription)
 
 // busy reports whether the subscriber's queue is so long that movable messages should go to others.
 func (sub *subscription) busy() bool {
-	return sub.qos > 0 && sub.session.queueLevel.Load() == levelBusy
+	return sub.qos > 0 && sub.session.queueLevel.Load() >= levelBusy
 }
+
+// isSealed reports whether the subscriber's session was full, and takes no new messages. It takes no lock.
+func (sub *subscription) isSealed() bool { return sub.session.queueLevel.Load() == levelSealed }
 
 // lacksSpace reports whether a move to the session would probably fail, because the store is full.
 func (s *session) lacksSpace() bool { return s.backlog != nil && s.server.repair.wasFull.Load() }

@@ -66,7 +66,7 @@ func (v *visit) decide(d *delivery) (to *session, ready readiness) {
 		return nil, noneReady
 	}
 	at := d.arrivalTime() // unknown for one that was read from the store
-	if at == 0 || time.Duration(v.now-at) >= rebalanceAfter || s.queueLevel.Load() == levelBusy {
+	if at == 0 || time.Duration(v.now-at) >= rebalanceAfter || s.queueLevel.Load() >= levelBusy {
 		for _, m := range idle {
 			if m.fitsPacketSize(d.msg.size()) && m.delivers(d.msg.Topic) {
 				return m.session, readyNow

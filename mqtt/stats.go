@@ -31,10 +31,12 @@ type Stats struct {
 	// session has ended, or the message belonged to none, such as one for a shared subscription without an
 	// eligible subscriber.
 	LostByDeletedClients int64 `json:"lost_by_deleted_clients"`
-	Retained             int64 `json:"retained"`
-	Inflight             int64 `json:"inflight"`
-	InflightDropped      int64 `json:"inflight_dropped"`
-	RetainedBytes        int64 `json:"retained_bytes"`
+	// SessionsFull counts the sessions that had to end because their queues were full; see DefaultQueuePolicy.
+	SessionsFull    int64 `json:"sessions_full,omitempty"`
+	Retained        int64 `json:"retained"`
+	Inflight        int64 `json:"inflight"`
+	InflightDropped int64 `json:"inflight_dropped"`
+	RetainedBytes   int64 `json:"retained_bytes"`
 	// Queued counts the queued messages, including those in stored queues that have been used since startup.
 	// QueuedBytes is the size of those in memory.
 	Queued      int64 `json:"queued"`
@@ -90,6 +92,7 @@ type counters struct {
 	subscriptions, panics              atomic.Int64
 	writesBatched, writesSkipped       atomic.Int64
 	shared                             atomic.Int64 // subscriptions that are shared
+	sessionsFull                       atomic.Int64
 	expired, sockets                   atomic.Int64 // sessions that expired, connections accepted
 	dropped                            losses       // rejected PUBLISH packets
 	lost                               losses       // dropped deliveries
@@ -296,6 +299,7 @@ func (c *counters) fill(st *Stats) {
 	st.MessagesSent = sent[packets.TypePublish]
 	st.ClientsConnected = c.connected.Load()
 	st.ClientsDisconnected = c.offline.Load()
+	st.SessionsFull = c.sessionsFull.Load()
 	st.ClientsMaximum = c.maximum.Load()
 	st.ClientsTotal = st.ClientsConnected + st.ClientsDisconnected
 	st.InflightDropped = c.inflightDropped.Load()

@@ -43,6 +43,7 @@ type commitEffects struct {
 	waiting    chan error        // receives the result, if not nil
 	move       *move             // the move that it performs, or nil
 	records    commitRecords     // written beside the messages
+	seals      bool              // it stores the seal of a full session
 	completed  chan struct{}     // for a Batch: closed when the commit has finished and any rollback is scheduled
 
 	publisher *session // the session whose QoS 2 packet identifier (id) it stores, or nil

@@ -21,7 +21,8 @@ func (b *backlog) isQuick() bool { return b.quickAcks.Load() >= quickAcksToHold 
 
 // onlyDelivery returns the delivery that a PUBLISH's commit stores if it stores nothing else, or else the zero value.
 func (c *commitEffects) onlyDelivery() durableDelivery {
-	if len(c.deliveries) != 1 || c.deliveries[0].session.collector != nil && c.deliveries[0].session.groupQueue() == nil || c.changes != nil || c.records != nil || c.err != nil {
+	if len(c.deliveries) != 1 || c.deliveries[0].session.collector != nil && c.deliveries[0].session.groupQueue() == nil ||
+		c.changes != nil || c.seals || c.records != nil || c.err != nil {
 		return durableDelivery{}
 	}
 	return c.deliveries[0]

@@ -153,7 +153,8 @@ func (s *Server) loadStore() error {
 	s.options.Store.Watch(s.repair.storeChanged)
 	connects, err := s.loadNumbers(connectsNotebook)
 	reservations, reservationsErr := s.loadNumbers(reservationsNotebook)
-	if err := errors.Join(err, reservationsErr, s.loadEpoch(), s.tenants.load(), s.histories.Load(), s.delayed.Load()); err != nil {
+	seals, sealsErr := s.loadNumbers(sealedNotebook)
+	if err := errors.Join(err, reservationsErr, sealsErr, s.loadEpoch(), s.tenants.load(), s.histories.Load(), s.delayed.Load()); err != nil {
 		return fmt.Errorf("load store: %w", err)
 	}
 	var state *StoredState
@@ -177,6 +178,7 @@ func (s *Server) loadStore() error {
 	cleanupErr := s.cleanUpAfterMembers(memberQueues)
 	s.restoreConnectTimes(connects, sessions)
 	s.restoreReservations(reservations, sessions)
+	s.restoreSeals(seals, sessions)
 	s.lastSessionID.Store(max(state.NextSession, 1) - 1)
 	if state.Totals != nil && s.current.Load().Capabilities.Compatibilities.RestoreSysInfoOnRestart {
 		s.stats.base = *state.Totals

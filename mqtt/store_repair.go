@@ -259,6 +259,7 @@ func (s *session) rewrite() {
 		return
 	}
 	s.saveIfOutdated()
+	s.storeSeal()
 	b, tx := s.backlog, s.lockedTx()
 	b.confirmed.invalidate()
 	uncertain := s.uncertainIDs()

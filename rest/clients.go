@@ -31,7 +31,7 @@ func viewClient(s *mqtt.SessionInfo) clientView {
 		Remote: s.Remote, Listener: s.Listener, CleanStart: s.CleanStart, KeepAlive: int(s.KeepAlive / time.Second),
 		ConnectedAt: format.OptionalTime(s.ConnectedAt), DisconnectedAt: format.OptionalTime(s.DisconnectedAt), ExpiresAt: format.OptionalTime(s.ExpiresAt),
 		Subscriptions: s.Subscriptions, Queued: s.Queued, QueuedMaximum: s.QueuedMaximum,
-		QueuedBytes: s.QueuedBytes, QueuedBytesMaximum: s.QueuedBytesMaximum,
+		QueuedBytes: s.QueuedBytes, QueuedBytesMaximum: s.QueuedBytesMaximum, QueueFull: s.Full,
 		Durability: s.Durability,
 		Inflight:   s.Inflight, InflightMaximum: s.InflightMaximum, InflightReceived: s.InflightReceived,
 		MaximumPacketSize: int64(s.MaximumPacketSize), PendingBytes: s.PendingBytes, Dropped: s.Dropped, Lost: s.Lost.ByReason(), DeliverySeconds: s.DeliveryTime.Seconds(),

@@ -16,7 +16,8 @@ import (
 // birthHook records Sparkplug births in a decoder, as the linnet binary does.
 type birthHook struct{ payload.Decoder }
 
-func (*birthHook) OnStarting()                         {}
+func (*birthHook) OnStarting() {}
+
 var _ mqtt.BirthRecorder = (*birthHook)(nil)
 
 func (h *birthHook) RecordSparkplug(a mqtt.SparkplugArrival) { h.Births().Record(payload.Arrival(a)) }

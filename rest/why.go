@@ -337,6 +337,10 @@ func (d *diagnosis) checkQueue(info *mqtt.SessionInfo, qos byte) {
 	}
 	limit := int64(o.Capabilities.MaximumClientWritesPending)
 	switch {
+	case info.Full && qos > 0:
+		d.addFinding("queue", false, "the queue was full, so the session takes no more messages; it ends when its client has received the %d that are left",
+			info.Queued+info.Inflight)
+		return
 	case info.Connected && qos == 0 && info.PendingBytes > limit:
 		d.addFinding("connection", false, "%d bytes are pending on the connection; QoS 0 messages are dropped above %d bytes", info.PendingBytes, limit)
 		return
@@ -372,12 +376,19 @@ func (d *diagnosis) checkQueueLimits(info *mqtt.SessionInfo) {
 	if info.Queued < info.QueuedMaximum && info.QueuedBytes < info.QueuedBytesMaximum {
 		return
 	}
-	full := fmt.Sprintf("the queue is full: %d of %d messages, %d of %d bytes", info.Queued, info.QueuedMaximum, info.QueuedBytes, info.QueuedBytesMaximum)
-	if info.QueuePolicy == mqtt.DropOldest {
-		d.addFinding("queue", true, "%s; the oldest message is dropped to make room", full)
-		return
+	isAtCount := info.Queued >= info.QueuedMaximum
+	full := fmt.Sprintf("the queue is full: %d of %d bytes", info.QueuedBytes, info.QueuedBytesMaximum)
+	if isAtCount {
+		full = fmt.Sprintf("the queue is full: %d of %d messages", info.Queued, info.QueuedMaximum)
 	}
-	d.addFinding("queue", false, "%s", full)
+	switch {
+	case info.QueuePolicy == mqtt.DropOldest:
+		d.addFinding("queue", true, "%s; the oldest message is dropped to make room", full)
+	case info.QueuePolicy == mqtt.DefaultQueuePolicy && !isAtCount:
+		d.addFinding("queue", false, "%s; with this message, the session takes no more and ends", full)
+	default:
+		d.addFinding("queue", false, "%s", full)
+	}
 }
 
 // checkSize checks the packet against the client's Maximum Packet Size.

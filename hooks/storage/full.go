@@ -3,6 +3,9 @@ package storage
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // fullness tracks whether writes that need space are being refused, and when
@@ -30,4 +33,25 @@ func (s *Store) markNotFull() {
 	if s.fullness.full.Swap(false) {
 		s.log.Info("store no longer full")
 	}
+}
+
+// trackSpace makes SpaceLeft ask the engine that open has returned last.
+func (s *Store) trackSpace(open func() (kv.KV, error)) func() (kv.KV, error) {
+	return func() (kv.KV, error) {
+		store, err := open()
+		if engine, ok := store.(kv.SpaceReporter); ok && err == nil {
+			s.space.Store(&engine)
+		}
+		return store, err
+	}
+}
+
+var _ mqtt.SpaceReporter = (*Store)(nil)
+
+// SpaceLeft implements mqtt.SpaceReporter. The space is unknown unless the engine is a kv.SpaceReporter.
+func (s *Store) SpaceLeft() (bytes int64, known bool) {
+	if engine := s.space.Load(); engine != nil {
+		return (*engine).SpaceLeft()
+	}
+	return 0, false
 }

@@ -50,6 +50,8 @@ type Store struct {
 	fullness  fullness
 	bodies    bodyCache
 
+	space atomic.Pointer[kv.SpaceReporter] // the engine that was opened last, if it is one
+
 	rangeDeletes bool          // DeleteRange is cheap
 	raised       atomic.Bool   // formatVersion is known to be stored
 	nextBody     atomic.Uint64 // the last number given to a body
@@ -80,7 +82,7 @@ func New(open func() (kv.KV, error), o Options) (*Store, error) {
 	commit := o.Commit
 	commit.OnState = s.onState
 	var err error
-	if s.committer, err = kv.NewCommitter(sameStore(open), commit); err != nil {
+	if s.committer, err = kv.NewCommitter(s.trackSpace(sameStore(open)), commit); err != nil {
 		return nil, err
 	}
 	s.records = walker{name: o.Name, from: s.committer, damaged: s.damaged}

@@ -40,9 +40,10 @@ type Client struct {
 
 	Subscriptions      int   `json:"subscriptions"`
 	Queued             int   `json:"queued" doc:"The number of queued messages."`
-	QueuedMaximum      int   `json:"queued_maximum"`
+	QueuedMaximum      int   `json:"queued_maximum" doc:"2147483647 if only the size is limited."`
 	QueuedBytes        int64 `json:"queued_bytes"`
 	QueuedBytesMaximum int64 `json:"queued_bytes_maximum"`
+	QueueFull          bool  `json:"queue_full,omitzero" doc:"The session takes no more QoS 1 and 2 messages, and ends when the client has received the queued ones."`
 	Inflight           int   `json:"inflight" doc:"QoS 1 and 2 messages that have been sent but not yet acknowledged."`
 	InflightMaximum    int   `json:"inflight_maximum"`
 	InflightReceived   int   `json:"inflight_received" doc:"QoS 2 messages from the client that are not yet released."`

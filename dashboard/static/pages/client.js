@@ -93,10 +93,14 @@ function connectionFacts(c) {
   ];
 }
 
+const noMessageLimit = 2 ** 31 - 1;
+
 /** @param {API.Client} c @returns {import('../facts.js').Fact[]} */
 function messageFacts(c) {
   return [
-    ['Queued', gauge('Queued messages', c.queued, c.queued_maximum, count)],
+    ['Queued', gauge('Queued messages', c.queued, c.queued_maximum < noMessageLimit ? c.queued_maximum : 0, count)],
+    c.queued > 0 && ['Queue size', c.queue_full ? `${bytes(c.queued_bytes)}; full, so the session ends after these messages`
+      : gauge('Queue size', c.queued_bytes, c.queued_bytes_maximum, bytes)],
     ['In flight', gauge('In-flight messages', c.inflight, c.inflight_maximum, count)],
     ['Dropped', h('span', { class: lostCount(c) ? 'bad' : '' }, whyLost(c).join('; ') || '0')],
     Boolean(c.withheld) && ['Withheld by the ACL', count(c.withheld ?? 0)],

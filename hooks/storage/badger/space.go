@@ -156,3 +156,8 @@ func (s *Store) flush() error {
 	}
 	return s.db.DropPrefix(mark)
 }
+
+var _ kv.SpaceReporter = (*Store)(nil)
+
+// SpaceLeft implements kv.SpaceReporter.
+func (s *Store) SpaceLeft() (bytes int64, known bool) { return s.space.Left() }

@@ -282,3 +282,8 @@ var (
 	_ kv.Snapshotter = (*Store)(nil)
 	_ kv.Stater      = (*Store)(nil)
 )
+
+var _ kv.SpaceReporter = (*Store)(nil)
+
+// SpaceLeft implements kv.SpaceReporter.
+func (s *Store) SpaceLeft() (bytes int64, known bool) { return s.space.Left() }

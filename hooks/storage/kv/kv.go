@@ -80,6 +80,13 @@ type FreeSpacer interface {
 	FreeSpace() (uint64, error)
 }
 
+// SpaceReporter is implemented by engines that track how much more they accept.
+type SpaceReporter interface {
+	// SpaceLeft returns the bytes that can be stored before the engine refuses with ErrNoSpace, as of a recent write.
+	// It takes no lock, and may be called after Close.
+	SpaceLeft() (bytes int64, known bool)
+}
+
 // Fencer is implemented by engines that notice by themselves that the store is lost,
 // before anybody writes to it.
 type Fencer interface {

@@ -75,3 +75,8 @@ func (s *Store) reclaim(ctx context.Context) {
 		s.opts.Logger.Error("cannot reclaim space from deleted records", "store", s.opts.Dir, "err", err)
 	}
 }
+
+var _ kv.SpaceReporter = (*Store)(nil)
+
+// SpaceLeft implements kv.SpaceReporter.
+func (s *Store) SpaceLeft() (bytes int64, known bool) { return s.space.Left() }

@@ -434,11 +434,25 @@ func (s *Sessions) keys() Keys {
 
 func (q *Queues) keys() Keys {
 	return Keys{
-		{"maximum_messages", Number(&q.MaximumMessages, 1000, 1, math.MaxInt32), "Maximum number of messages queued for a non-durable session, " +
-			"which ends when its client disconnects."},
-		{"maximum_bytes", Size(&q.MaximumBytes, 64<<20, 1<<10, math.MaxInt64), "Maximum total size of the queued messages."},
-		{"durable_maximum_messages", Number(&q.MaximumDurableQueueMessages, 100_000, 1, math.MaxInt32), "Maximum number of messages queued for a durable session."},
-		{"durable_maximum_bytes", Size(&q.MaximumDurableQueueBytes, 256<<20, 1<<10, math.MaxInt64), "Maximum total size of the queued messages."},
+		{
+			"maximum_messages", or(Number(&q.MaximumMessages, 0, 1, math.MaxInt32), &q.MaximumMessages, "none").defaulting("none"),
+			"Maximum number of messages queued for a non-durable session, which ends when its client disconnects.",
+		},
+		{
+			"maximum_bytes", or(Size(&q.MaximumBytes, 0, 1<<10, math.MaxInt64), &q.MaximumBytes, "auto").defaulting("auto"),
+			"Maximum total size of those messages. auto: 64MiB.",
+		},
+		{
+			"durable_maximum_messages",
+			or(Number(&q.MaximumDurableQueueMessages, 0, 1, math.MaxInt32), &q.MaximumDurableQueueMessages, "none").defaulting("none"),
+			"Maximum number of messages queued for a durable session.",
+		},
+		{
+			"durable_maximum_bytes",
+			or(Size(&q.MaximumDurableQueueBytes, 0, 1<<10, math.MaxInt64), &q.MaximumDurableQueueBytes, "auto").defaulting("auto"),
+			"Maximum total size of those messages. auto: the queue is full when it is larger than both 64MiB and the space that is left in the store. " +
+				"With Redis or without a store: 256MiB.",
+		},
 		{
 			"durable_maximum_age",
 			or(Duration(&q.MaximumDurableQueueAge, 0, time.Second, math.MaxUint32*time.Second, time.Second), &q.MaximumDurableQueueAge, "none").defaulting("none"),
@@ -451,8 +465,9 @@ func (q *Queues) keys() Keys {
 				"to every queue that is not empty. The total size is limited by limits.memory_budget and store.maximum_bytes.",
 		},
 		{
-			"policy", Choice(&q.Policy, "drop_newest", "drop_newest", "drop_oldest", "disconnect", "reject_publish"),
-			"Action when a queue is full and contains no QoS 0 message to drop. drop_newest: drop the new message. drop_oldest: drop the oldest message. " +
+			"policy", Choice(&q.Policy, "auto", "auto", "drop_newest", "drop_oldest", "disconnect", "reject_publish"),
+			"Action when a queue is full and contains no QoS 0 message to drop. auto: drop_newest at a limit that you have set; at any other, " +
+				"the session ends, and a durable one first delivers its queue. drop_newest: drop the new message. drop_oldest: drop the oldest message. " +
 				"disconnect: disconnect the subscriber. reject_publish: refuse the message before it is delivered to any subscriber.",
 		},
 		{"qos0_messages", Boolean(&q.QoS0, false), "Queue QoS 0 messages for offline durable sessions."},

@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
@@ -53,11 +55,40 @@ type Guard struct {
 	since         int  // bytes applied since the last check
 	removed       bool // something was removed since Reclaim last ran
 
+	left atomic.Int64 // see Left; negative if unknown
+
 	full chan struct{} // signals Reclaim; capacity 1
 }
 
 // NewGuard returns a Guard for a disk.
-func NewGuard(d Disk) *Guard { return &Guard{disk: d, full: make(chan struct{}, 1)} }
+func NewGuard(d Disk) *Guard {
+	g := &Guard{disk: d, full: make(chan struct{}, 1)}
+	g.left.Store(math.MaxInt64)
+	return g
+}
+
+// Left implements kv.SpaceReporter with the result of the last check, and needs no lock. Before the first
+// batch there has been none, and the space counts as unlimited.
+func (g *Guard) Left() (bytes int64, known bool) {
+	left := g.left.Load()
+	return left, left >= 0
+}
+
+// updateLeft sets the result of Left after a check.
+func (g *Guard) updateLeft() {
+	if g.unknown && g.disk.Maximum == 0 {
+		g.left.Store(-1)
+		return
+	}
+	left := uint64(math.MaxInt64)
+	if !g.unknown {
+		left = min(left, g.free-min(g.free, g.store))
+	}
+	if g.disk.Maximum > 0 {
+		left = min(left, g.disk.Maximum-min(g.used, g.disk.Maximum))
+	}
+	g.left.Store(int64(left))
+}
 
 // Refuse returns kv.ErrNoSpace if b must not be written now.
 func (g *Guard) Refuse(b *kv.Batch) error {
@@ -114,17 +145,18 @@ func (g *Guard) refresh(size int) error {
 	if g.disk.Maximum > 0 {
 		g.used = g.disk.Used()
 	}
-	if g.store, g.remove = g.disk.Reserve(); g.store > 0 && !g.unknown {
+	if g.store, g.remove = g.disk.Reserve(); !g.unknown {
 		free, err := g.disk.Free()
-		g.unknown = errors.Is(err, errors.ErrUnsupported)
+		g.unknown = errors.Is(err, errors.ErrUnsupported) || err != nil && g.store == 0 // without a reserve, no write depends on it
 		if err != nil && !g.unknown {
 			return fmt.Errorf("free space of %s: %w", g.disk.Store, err)
 		}
-		if g.free = free; g.disk.Hold != nil && free > 2*g.store {
+		if g.free = free; g.disk.Hold != nil && g.store > 0 && free > 2*g.store {
 			g.disk.Hold()
 		}
 	}
 	g.checkedAt, g.since = now, 0
+	g.updateLeft()
 	return nil
 }
 

@@ -55,7 +55,8 @@ const (
 	asBoolean  = "?"
 )
 
-// emqxLimits are the settings under mqtt that have an equivalent, with EMQX's defaults.
+// emqxLimits are the settings under mqtt that have an equivalent, with EMQX's defaults. Its default for max_mqueue_len
+// is left out, because it drops acknowledged messages.
 var emqxLimits = []struct{ key, def, unit, ours string }{
 	{"max_packet_size", "1MB", asSize, "capabilities.maximum_packet_size"},
 	{"max_qos_allowed", "2", asCount, "capabilities.maximum_qos"},
@@ -69,7 +70,7 @@ var emqxLimits = []struct{ key, def, unit, ours string }{
 	{"max_topic_levels", "128", asCount, "limits.topic_levels"},
 	{"max_subscriptions", "infinity", asCount, "limits.maximum_subscriptions_per_client"},
 	{"idle_timeout", "15s", asDuration, "limits.connect_timeout"},
-	{"max_mqueue_len", "1000", asCount, "queues.maximum_messages"},
+	{"max_mqueue_len", "infinity", asCount, "queues.maximum_messages"},
 	{"mqueue_store_qos0", "true", asBoolean, "queues.qos0_messages"},
 	{"retry_interval", "infinity", asDuration, "sessions.retry_interval"},
 }
@@ -79,7 +80,7 @@ const noLimit = math.MaxInt64
 
 // emqxUnlimited are the limits that 0 or infinity switches off, and the nearest value in Linnet.
 var emqxUnlimited = map[string]int64{
-	"max_mqueue_len": math.MaxInt32, "max_inflight": math.MaxUint16, "max_topic_levels": noLimit, "idle_timeout": time.Hour.Milliseconds(),
+	"max_mqueue_len": noLimit, "max_inflight": math.MaxUint16, "max_topic_levels": noLimit, "idle_timeout": time.Hour.Milliseconds(),
 }
 
 // amount reads a limit as a number; false is 0.
@@ -167,11 +168,15 @@ var emqxStrategies = map[string]string{
 	"hash_clientid": "hash_client", "hash_topic": "hash_topic",
 }
 
+// emqxDurableQueue is the least that max_mqueue_len means for a durable session, whose queue is not in memory here.
+const emqxDurableQueue = 100_000
+
 func (im *emqxImporter) sessions() {
 	c := im.Config
 	c.Capabilities.ResponseInformation = im.mqtt("default", "response_information").Text("")
-	c.Queues.Policy = "drop_oldest"
-	c.Queues.MaximumDurableQueueMessages = max(c.Queues.MaximumDurableQueueMessages, c.Queues.MaximumMessages)
+	if q := &c.Queues; q.MaximumMessages > 0 {
+		q.Policy, q.MaximumDurableQueueMessages = "drop_oldest", max(emqxDurableQueue, q.MaximumMessages)
+	}
 	strategy := cmp.Or(im.mqtt("default", "shared_subscription_strategy"), im.root.Get("broker.shared_subscription_strategy").Take())
 	if c.Sessions.SharedStrategy = emqxStrategies[strategy.Text("round_robin")]; c.Sessions.SharedStrategy == "" {
 		im.fail(strategy, "%q is not valid; use %s", strategy.Text(""), config.Either(slices.Sorted(maps.Keys(emqxStrategies))))

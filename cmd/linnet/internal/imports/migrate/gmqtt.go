@@ -32,7 +32,7 @@ func (g *gmqttFile) keys() config.Keys {
 		key("delivery_retry_interval", config.Number(&g.retry, 20, 0, 86_400)),
 		key("max_inflight_messages", config.Number(&g.inflight, 20, 0, math.MaxInt32)),
 		key("queue_qos0_messages", config.Boolean(&g.queueQoS0, true)),
-		key("max_msgqueue_messages", config.Number(&g.queue, 2048, 0, math.MaxInt32)),
+		key("max_msgqueue_messages", config.Number(&g.queue, 0, 0, math.MaxInt32)),
 		group("profile", key("cpu", config.File(&g.cpu, "")), key("mem", config.File(&g.memory, ""))),
 		key("logging", config.Boolean(&g.logging, false)),
 		group("http_server", key("addr", config.AnyText(&g.http.addr, "", "an address such as :8080")), key("user", config.Pairs(&g.http.users, "passwords"))),
@@ -154,12 +154,10 @@ func (im *importer) gmqttLimits(g *gmqttFile) {
 	if g.inflight == 0 || g.inflight > math.MaxUint16 {
 		c.Capabilities.MaximumInflight = math.MaxUint16
 	}
-	c.Queues.MaximumMessages, c.Queues.MaximumDurableQueueMessages = int(g.queue), int(g.queue)
-	if g.queue == 0 {
-		c.Queues.MaximumMessages, c.Queues.MaximumDurableQueueMessages = math.MaxInt32, math.MaxInt32
-		im.note("queues.maximum_messages", "In gmqtt, 0 means unlimited. Linnet also limits the size of a queue, with maximum_bytes and durable_maximum_bytes.")
+	if g.queue > 0 { // 0 is unlimited; gmqtt's default is left out, because it drops acknowledged messages
+		c.Queues.MaximumMessages, c.Queues.MaximumDurableQueueMessages, c.Queues.Policy = int(g.queue), int(g.queue), "drop_oldest"
 	}
-	c.Queues.Policy, c.Queues.QoS0 = "drop_oldest", g.queueQoS0
+	c.Queues.QoS0 = g.queueQoS0
 	im.note("queues.qos0_messages", "gmqtt 2018 ignores queue_qos0_messages and always queues QoS 0 messages.")
 }
 

@@ -125,7 +125,7 @@ func (o *gmqttdOptions) keys() config.Keys {
 		key("shared_subscription_available", config.Boolean(&o.shared, true)),
 		key("maximum_qos", config.Number(&o.qos, 2, 0, 2)),
 		key("retain_available", config.Boolean(&o.retain, true)),
-		key("max_queued_messages", config.Number(&o.queue, 1000, 0, math.MaxInt32)),
+		key("max_queued_messages", config.Number(&o.queue, 0, 0, math.MaxInt32)), // its default would drop acknowledged messages
 		key("max_inflight", config.Number(&o.inflight, 100, 0, math.MaxUint16)),
 		key("queue_qos0_messages", config.Boolean(&o.qos0, true)),
 		key("allow_zero_length_clientid", config.Boolean(&o.allowEmptyClientID, true)),
@@ -212,7 +212,7 @@ func (im *importer) gmqttdOptions(o *gmqttdOptions) {
 	c.ServerKeepAlive = time.Duration(o.keepAlive) * time.Second
 	c.TopicAliasMaximum, c.MaximumQoS, c.RetainAvailable = o.aliases, o.qos, o.retain
 	c.SubscriptionIdentifierAvailable, c.WildcardSubscriptionAvailable, c.SharedSubscriptionAvailable = o.ids, o.wildcards, o.shared
-	q.MaximumMessages, q.MaximumDurableQueueMessages = cmp.Or(o.queue, math.MaxInt32), cmp.Or(o.queue, math.MaxInt32)
+	q.MaximumMessages, q.MaximumDurableQueueMessages = o.queue, o.queue
 	q.QoS0 = o.qos0
 	if !o.allowEmptyClientID {
 		im.warn("mqtt.allow_zero_length_clientid: clients that connect without a client ID are assigned one.")

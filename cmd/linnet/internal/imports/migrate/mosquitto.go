@@ -96,7 +96,6 @@ func (im *importer) mosquitto(text []byte) error {
 	c := im.Config
 	c.Capabilities.MaximumInflight = mosquittoInflight
 	c.Capabilities.MaximumPacketSize = 0 // not set yet
-	c.Queues.MaximumDurableQueueMessages = 1000
 	m.read(im.File, text)
 	m.checkPortCollisions()
 	if err := m.problems.Err(); err != nil {

@@ -92,7 +92,7 @@ func mosquittoLimits() map[string]mosquittoSetting {
 			q.MaximumMessages = int(orUnlimited(n, math.MaxInt32))
 			q.MaximumDurableQueueMessages = q.MaximumMessages
 			if n <= 0 {
-				m.im.note("queues.maximum_messages", "In Mosquitto, 0 means unlimited. Linnet also limits the size of a queue, with maximum_bytes and durable_maximum_bytes.")
+				m.im.note("queues.maximum_messages", "In Mosquitto, 0 means unlimited. In Linnet, a session ends when its queue outgrows the space that is left.")
 			}
 		}),
 		"max_queued_bytes": intSetting(math.MinInt32, math.MaxInt64, func(m *mosquittoFile, n int64) {

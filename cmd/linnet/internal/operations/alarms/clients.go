@@ -67,32 +67,26 @@ func sessionScan(s sessionCounter, period time.Duration, scan Source) Source {
 	return cachedFor(func() time.Duration { return max(period, time.Duration(s.SessionCount())*scanIntervalPerSession) }, scan)
 }
 
-// firstSessions is like firstPage, but skips the scan if the statistics show that no client is behind.
+// firstSessions is like firstPage, but omits the broker's own sessions, which have other alarms. It skips the scan if the
+// statistics show that no client is behind.
 func firstSessions(s *mqtt.Server, order mqtt.SessionOrder, connected *bool, isAffected func(*mqtt.SessionInfo) bool) []mqtt.SessionInfo {
 	if st := s.Stats(); st.Queued == 0 && (st.Inflight == 0 || order == mqtt.SessionsByQueued) {
 		return nil
 	}
-	return firstPage(s, order, connected, isAffected)
+	isDeclared := func(c mqtt.SessionInfo) bool { return strings.HasPrefix(c.ClientID, mqtt.CollectorPrefix) }
+	return slices.DeleteFunc(firstPage(s, order, connected, isAffected), isDeclared)
 }
 
-// firstPage returns the first page of sessions, without the broker's own, which have other alarms. The page is small,
-// unless its last session is still affected.
+// firstPage returns the first page of sessions. The page is small, unless its last session is still affected.
 func firstPage(s *mqtt.Server, order mqtt.SessionOrder, connected *bool, isAffected func(*mqtt.SessionInfo) bool) []mqtt.SessionInfo {
 	page, _ := s.Sessions(mqtt.SessionQuery{Order: order, Connected: connected}) // only a cursor can be invalid
 	if page.Next != "" && isAffected(&page.Sessions[len(page.Sessions)-1]) {
 		page, _ = s.Sessions(mqtt.SessionQuery{Order: order, Connected: connected, Limit: maxClients})
 	}
-	return slices.DeleteFunc(page.Sessions, func(c mqtt.SessionInfo) bool { return strings.HasPrefix(c.ClientID, mqtt.CollectorPrefix) })
+	return page.Sessions
 }
 
 func isSilent(c *mqtt.SessionInfo) bool { return c.Silence >= silenceLimit }
-
-// queueUsage returns the share of its limits that a session's queue uses.
-func queueUsage(c *mqtt.SessionInfo) float64 {
-	return max(float64(c.Queued)/float64(max(1, c.QueuedMaximum)), float64(c.QueuedBytes)/float64(max(1, c.QueuedBytesMaximum)))
-}
-
-func isNearlyFull(c *mqtt.SessionInfo) bool { return queueUsage(c) >= 0.8 }
 
 // Clients reports connected clients that have acknowledged nothing they received for a minute; if
 // there are many, those silent the longest.
@@ -203,37 +197,4 @@ func (p *queueProgress) update(c *mqtt.SessionInfo, limit time.Duration) time.Du
 	}
 	*p = ends
 	return time.Since(ends[0].at)
-}
-
-// Queues reports the longest queues, of connected and offline clients, if they are nearly full.
-func Queues(s *mqtt.Server) Source {
-	// After a restart, the statistics that firstSessions relies on lack the stored queues until a scan has opened those.
-	scan := firstPage
-	return sessionScan(s, scanInterval, func() (all []apitypes.Alarm) {
-		longest := scan(s, mqtt.SessionsByQueued, nil, isNearlyFull)
-		scan = firstSessions
-		for _, c := range longest {
-			limits := "the limits under queues"
-			if tenant, _ := mqtt.SplitClientID(c.ClientID); tenant != "" && s.Tenants() != nil {
-				limits = "the tenant's queued_bytes quota or " + limits
-			}
-			if isNearlyFull(&c) {
-				all = append(all, apitypes.Alarm{
-					Name: "queue_nearly_full", Subject: c.ClientID, Client: true,
-					Text: fmt.Sprintf("a client's queue is %.0f%% full, with %d messages", 100*min(1, queueUsage(&c)), c.Queued),
-					Help: "check the client, raise " + limits + ", or remove an unused session with linnet sessions delete" + sharedQueueAdvice(s, c.ClientID),
-				})
-			}
-		}
-		return all
-	})
-}
-
-// sharedQueueAdvice suggests a consumer group if the client has a shared subscription.
-func sharedQueueAdvice(s *mqtt.Server, clientID string) string {
-	page, _ := s.Subscriptions(mqtt.SubscriptionQuery{ClientID: clientID, Search: "$share/"}) // only a cursor or a topic can be invalid
-	if !slices.ContainsFunc(page.Subscriptions, func(sub mqtt.SubscriptionInfo) bool { return sub.ShareName != "" }) {
-		return ""
-	}
-	return ". The client has a shared subscription: declare it with linnet consumers add, and the group gets its own, larger queue"
 }

@@ -3,7 +3,9 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
@@ -12,6 +14,7 @@ import (
 // store is the replicated store, open for one term.
 type store struct {
 	term   *Term
+	left   atomic.Int64 // see SpaceLeft; negative if unknown
 	fenced chan error
 	closed chan struct{}
 	once   sync.Once
@@ -24,6 +27,7 @@ func (t *Term) Store() (kv.KV, error) {
 		return nil, err
 	}
 	s := &store{term: t, fenced: make(chan error, 1), closed: make(chan struct{})}
+	s.left.Store(math.MaxInt64) // until the first write has measured it
 	t.node.wg.Go(func() {
 		select {
 		case <-t.done:
@@ -62,7 +66,8 @@ func (s *store) Apply(b *kv.Batch, _ bool) error {
 		return nil
 	}
 	n := s.term.node
-	if err := n.checkSpace(b); err != nil {
+	err := n.checkSpace(b)
+	if s.left.Store(n.leastSpace()); err != nil {
 		return s.readError(err)
 	}
 	return s.term.apply(b.AppendTo([]byte{entryVersion}))
@@ -150,6 +155,34 @@ func (s *store) Stats() kv.Stats { return s.term.node.state.current().Stats() }
 // FreeSpace implements kv.FreeSpacer, for this node.
 func (s *store) FreeSpace() (uint64, error) { return s.term.node.state.current().FreeSpace() }
 
+// SpaceLeft implements kv.SpaceReporter, for the fullest node.
+func (s *store) SpaceLeft() (bytes int64, known bool) {
+	left := s.left.Load()
+	return left, left >= 0
+}
+
+// leastSpace returns the space that is left on the fullest node, or -1 if no node knows its own. The last report of an
+// unreachable node does not count, since that node may return with another disk.
+func (n *Node) leastSpace() int64 {
+	least, known := n.state.current().SpaceLeft()
+	if !known {
+		least = -1
+	}
+	reserve := uint64(max(n.opts.Reserve, 0))
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, o := range n.peers {
+		r, answers := o.lastReport()
+		if !answers || r.Free == 0 && !r.Full {
+			continue
+		}
+		if left := int64(min(r.Free-min(r.Free, reserve), math.MaxInt64)); least < 0 || left < least {
+			least = left
+		}
+	}
+	return least
+}
+
 var _ kv.RangeDeleter = (*store)(nil)
 
 // DeletesRanges returns true, as the replicas do.
@@ -168,10 +201,11 @@ func (n *Node) checkSpace(b *kv.Batch) error {
 }
 
 var (
-	_ kv.KV          = (*store)(nil)
-	_ kv.Fencer      = (*store)(nil)
-	_ kv.Snapshotter = (*store)(nil)
-	_ kv.Compacter   = (*store)(nil)
-	_ kv.Stater      = (*store)(nil)
-	_ kv.FreeSpacer  = (*store)(nil)
+	_ kv.KV            = (*store)(nil)
+	_ kv.Fencer        = (*store)(nil)
+	_ kv.Snapshotter   = (*store)(nil)
+	_ kv.Compacter     = (*store)(nil)
+	_ kv.Stater        = (*store)(nil)
+	_ kv.FreeSpacer    = (*store)(nil)
+	_ kv.SpaceReporter = (*store)(nil)
 )
