@@ -88,7 +88,7 @@ func (m *mailer) followUp(ctx context.Context) error {
 			continue
 		}
 		_, err := m.deliver(ctx, []string{recipient}, d.alarms)
-		if all, d.due = append(all, err), time.Now().Add(d.backoff.Next()); err == nil || isPermanent(err) {
+		if all, d.due = append(all, err), time.Now().Add(d.backoff.Next()); err == nil || isPermanent(err) && !errors.Is(err, errContentRefused) {
 			delete(m.deferred, recipient)
 		}
 	}

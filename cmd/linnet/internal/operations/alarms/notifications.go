@@ -19,7 +19,7 @@ const (
 	sendTimeout      = 30 * time.Second // for the server that receives a notification
 )
 
-// errContentRefused marks the error of a server that works, but will never accept this notification.
+// errContentRefused marks the error of a server that blames the notification.
 var errContentRefused = errors.New("the content was refused")
 
 // Channel is a destination for alarm notifications, such as email.
@@ -185,33 +185,39 @@ func (l *List) send(ctx context.Context, c Channel) error {
 		operation.End()
 		cancel()
 		l.mu.Lock()
-		done := o.record(batch, began, err)
-		l.unsaved = l.unsaved || done
+		v := o.record(batch, began, err)
+		l.unsaved = l.unsaved || v != unsettled
 		l.mu.Unlock()
-		if err != nil && !errors.Is(err, errContentRefused) {
-			return err
+		switch v {
+		case unsettled:
+			if !errors.Is(err, errContentRefused) {
+				return err
+			}
+			continue
+		case postponed:
+			l.log.Warn("alarm notification refused, retrying", "channel", c.Name, "alarm", batch[0].Name, "subject", batch[0].Subject, "pause", refusalPause, "err", err)
+		case discarded:
+			l.log.Error("notification of a past alarm refused and discarded", "channel", c.Name, "alarm", batch[0].Name, "subject", batch[0].Subject, "err", err)
+		case accepted:
 		}
-		if done && err != nil {
-			l.log.Error("alarm notification refused and discarded", "channel", c.Name, "alarm", batch[0].Name, "subject", batch[0].Subject, "err", err)
-		}
-		if done {
-			l.save(ctx)
-			return nil
-		}
+		l.save(ctx)
+		return nil
 	}
 	return nil
 }
 
-// channelAlarms reports the channels that have been failing for a minute, or whose last notification was refused.
+// channelAlarms reports the channels that have been failing for a minute, or whose server has refused waiting alarms.
 // It omits the error, which may contain a secret URL.
 func (l *List) channelAlarms() (all []apitypes.Alarm) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.channels {
 		o, key := l.Outboxes[c.Name], channelKey(c.Name)
-		if o.discarded > 0 {
+		refused := o.waitingRefusals()
+		delete(refused, identity{c.Name, key}) // or this alarm could keep itself active
+		if len(refused) > 0 {
 			all = append(all, apitypes.Alarm{
-				Name: c.Name, Subject: key, Text: fmt.Sprintf("the server of %s has refused the content of notifications (%d discarded)", key, o.discarded),
+				Name: c.Name, Subject: key, Text: fmt.Sprintf("the server of %s has refused notifications (%d queued)", key, len(refused)),
 				Help: "check " + key + ", and then run linnet alarms test; the log has the error",
 			})
 			continue

@@ -22,6 +22,9 @@ const (
 
 	// retryBatch is how many changes follow a failure, since a server may fail on a large request without saying so.
 	retryBatch = 10
+
+	// refusalPause is how long an alarm waits after the server has refused its change, while the others continue.
+	refusalPause = 5 * time.Minute
 )
 
 // outbox is a channel's queue. Its JSON is a storage format.
@@ -33,7 +36,16 @@ type outbox struct {
 
 	failingSince time.Time // zero unless the last attempt failed
 	batchLimit   int       // after a failure or refusal, how many changes to send at once; 0 for no limit
-	discarded    int       // the changes that were refused since the last success
+
+	refused map[identity]refusal // the alarms of which the server has refused a single change
+}
+
+// refusal is the state of an alarm whose change was refused. That alone says nothing about its content, because some
+// servers refuse everything while they are out of order: Teams while a workflow is off, and Mattermost without its
+// database (HandleIncomingWebhook in its app/webhook.go).
+type refusal struct {
+	retry  time.Time
+	passed bool // the server has accepted another notification since
 }
 
 // urgent reports whether a is the start of a critical alarm.
@@ -71,42 +83,122 @@ func (o *outbox) due(now time.Time) []apitypes.Alarm {
 	if o.Rested.Sub(now) > (notificationBurst-1)*notificationPeriod {
 		return nil
 	}
-	changes := make([]apitypes.Alarm, len(o.Waiting))
+	var changes, retries []apitypes.Alarm
 	for i := range o.Waiting {
-		changes[i] = o.Waiting[i].Alarm
+		a := o.Waiting[i].Alarm
+		if r, ok := o.refused[identityOf(&a)]; !ok {
+			changes = append(changes, a)
+		} else if !r.retry.After(now) {
+			retries = append(retries, a)
+		}
 	}
-	if o.batchLimit > 0 && o.batchLimit < len(changes) {
-		return byPriority(changes)[:o.batchLimit]
+	if o.batchLimit > 0 && o.batchLimit < len(changes)+len(retries) {
+		slices.SortStableFunc(retries, func(a, b apitypes.Alarm) int { // they take turns
+			return o.refused[identityOf(&a)].retry.Compare(o.refused[identityOf(&b)].retry)
+		})
+		return append(byPriority(changes), retries...)[:o.batchLimit]
 	}
-	return changes
+	return append(retries, changes...)
 }
 
-// record applies the result of a request that began at a time, and reports whether its changes have left the queue.
-// Refused content is never repeated: it is split, down to a single change, which is discarded.
-func (o *outbox) record(batch []apitypes.Alarm, began time.Time, err error) (done bool) {
+// verdict is what a request has done with its changes.
+type verdict int
+
+const (
+	unsettled verdict = iota // they are still due
+	accepted
+	postponed // a single change was refused, and waits for refusalPause
+	discarded
+)
+
+// record applies the result of a request that began at a time. A refused notification is split, down to a single change.
+// That is discarded only if the server has accepted others since its first refusal, and never while it reports an active alarm.
+func (o *outbox) record(batch []apitypes.Alarm, began time.Time, err error) (v verdict) {
 	switch {
 	case err == nil:
-		o.discarded = 0
+		v = accepted
 	case !errors.Is(err, errContentRefused):
 		o.failingSince, o.batchLimit = cmp.Or(o.failingSince, time.Now()), min(cmp.Or(o.batchLimit, retryBatch), retryBatch)
-		return false
+		return unsettled
 	case len(batch) > 1:
-		o.batchLimit = len(batch) / 2
-		return false
+		o.batchLimit = cmp.Or(o.countUnrefused(batch)%len(batch), len(batch)/2) // retries are the likely cause
+		return unsettled
+	case o.refused[identityOf(&batch[0])].passed && !o.isCurrentStart(&batch[0]):
+		v = discarded
 	default:
-		o.discarded++
+		v = postponed
 	}
-	sent := make(map[apitypes.Alarm]bool, len(batch))
-	for _, a := range batch {
-		sent[a] = true
+	if v == postponed {
+		o.postpone(identityOf(&batch[0]), began)
+	} else {
+		o.remove(batch)
 	}
-	o.Waiting = slices.Clone(slices.DeleteFunc(o.Waiting, func(e entry) bool { return sent[e.Alarm] })) // frees the memory of a burst
+	if v == accepted {
+		o.serverAccepted(began)
+	}
 	o.failingSince, o.batchLimit = time.Time{}, 0
 	if o.Rested.Before(began) {
 		o.Rested = began
 	}
 	o.Rested = o.Rested.Add(notificationPeriod).Round(0)
-	return true
+	return v
+}
+
+func (o *outbox) countUnrefused(batch []apitypes.Alarm) (n int) {
+	for i := range batch {
+		if _, ok := o.refused[identityOf(&batch[i])]; !ok {
+			n++
+		}
+	}
+	return n
+}
+
+// isCurrentStart reports whether a is the start of an alarm whose end is not waiting.
+func (o *outbox) isCurrentStart(a *apitypes.Alarm) bool {
+	for _, e := range slices.Backward(o.Waiting) {
+		if identityOf(&e.Alarm) == identityOf(a) {
+			return a.Ended.IsZero() && e.Alarm == *a
+		}
+	}
+	return false
+}
+
+func (o *outbox) postpone(id identity, now time.Time) {
+	if o.refused == nil {
+		o.refused = map[identity]refusal{}
+	}
+	o.refused[id] = refusal{retry: now.Add(refusalPause), passed: o.refused[id].passed}
+}
+
+// remove takes changes out of the queue, and forgets the refusals of the alarms that have none left.
+func (o *outbox) remove(batch []apitypes.Alarm) {
+	sent := make(map[apitypes.Alarm]bool, len(batch))
+	for _, a := range batch {
+		sent[a] = true
+	}
+	o.Waiting = slices.Clone(slices.DeleteFunc(o.Waiting, func(e entry) bool { return sent[e.Alarm] })) // frees the memory of a burst
+	o.refused = o.waitingRefusals()
+}
+
+// waitingRefusals returns the refusals of the alarms that still have changes in the queue.
+func (o *outbox) waitingRefusals() map[identity]refusal {
+	left := map[identity]refusal{}
+	for i := range o.Waiting {
+		id := identityOf(&o.Waiting[i].Alarm)
+		if r, ok := o.refused[id]; ok {
+			left[id] = r
+		}
+	}
+	return left
+}
+
+// serverAccepted makes the alarms due that were refused since the last success, since the server may have been repaired.
+func (o *outbox) serverAccepted(now time.Time) {
+	for id, r := range o.refused {
+		if !r.passed {
+			o.refused[id] = refusal{retry: now, passed: true}
+		}
+	}
 }
 
 // byPriority orders changes for a notification that cannot have them all: critical alarms, other new ones, and then ends.

@@ -45,7 +45,7 @@ func (l *List) testChannels(ctx context.Context, _ *struct{}) (*struct{ Body Not
 			}
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			outboxes[c.Name].discarded = 0
+			outboxes[c.Name].serverAccepted(time.Now())
 		})
 	}
 	sending.Wait()

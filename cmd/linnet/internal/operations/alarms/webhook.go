@@ -56,11 +56,12 @@ type notification struct {
 }
 
 // chatMarkup escapes what Slack takes for links and mentions (https://api.slack.com/docs/formatting). A zero-width space
-// breaks up plain mentions such as @channel, which a device could put into the text of a rule's alarm.
-var chatMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u200b")
+// breaks up plain mentions such as @channel, and Markdown's links and images (https://spec.commonmark.org/0.31.2/#links),
+// which a device could put into the text of a rule's alarm.
+var chatMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u200b", "](", "]\u200b(")
 
 // mentions does the same for a template, whose receiver may show HTML entities literally.
-var mentions = strings.NewReplacer("<", "<\u200b", "@", "@\u200b")
+var mentions = strings.NewReplacer("<", "<\u200b", "@", "@\u200b", "](", "]\u200b(")
 
 // withoutEndReasons returns a copy with only the fields that existing receivers know. The text has the reasons.
 func withoutEndReasons(changes []apitypes.Alarm) []apitypes.Alarm {

@@ -44,24 +44,21 @@ func webhookList(t *testing.T, template string, respond func(body string) int) *
 	return New(Options{Log: slog.New(slog.DiscardHandler), Channels: channels})
 }
 
-// Every acceptable alarm arrives once, an urgent one first, and no refused body is repeated.
+// Every acceptable alarm arrives once, and an urgent one first. The others keep waiting.
 func TestAlarmsReachAStrictReceiver(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(10) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var mu sync.Mutex
-		var accepted, refused []string
+		var accepted []string
 		limit := 1200 + r.IntN(4000)
 		l := webhookList(t, "", func(body string) int {
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
-			case slices.Contains(refused, body):
-				t.Errorf("seed %d repeats %s", seed, body)
 			case r.IntN(5) == 0:
 				return http.StatusServiceUnavailable
 			case len(body) > limit, strings.Contains(body, "forbidden"):
-				refused = append(refused, body)
 				return http.StatusBadRequest
 			}
 			accepted = append(accepted, body)
@@ -74,6 +71,7 @@ func TestAlarmsReachAStrictReceiver(t *testing.T) {
 				o.Waiting = append(o.Waiting, entry{Alarm: apitypes.Alarm{Name: fmt.Sprint("forbidden", i)}})
 			}
 		}
+		forbidden := len(o.Waiting) - 40
 		for range 100 {
 			o.Rested = time.Time{} // time passes
 			l.send(t.Context(), l.channels[0])
@@ -83,7 +81,7 @@ func TestAlarmsReachAStrictReceiver(t *testing.T) {
 				t.Fatalf("seed %d: alarm %d arrived %d times", seed, i, n)
 			}
 		}
-		if len(o.Waiting) > 0 || !strings.Contains(accepted[0], `"a20"`) {
+		if len(o.Waiting) != forbidden || !strings.Contains(accepted[0], `"a20"`) {
 			t.Errorf("seed %d: %d are queued, and the first request is %s", seed, len(o.Waiting), accepted[0])
 		}
 	}
@@ -119,15 +117,15 @@ func TestTemplatesOfTheManual(t *testing.T) {
 	}
 }
 
-func TestRefusalRaisesAnAlarmUntilATestSucceeds(t *testing.T) {
+func TestSuccessfulTestRetriesRefusedAlarms(t *testing.T) {
 	t.Parallel()
 	var status atomic.Int32
 	l := webhookList(t, "", func(string) int { return int(status.Load()) })
 	l.Outboxes["webhook"].Waiting = []entry{{Alarm: apitypes.Alarm{Name: "a"}}}
 	for _, code := range []int32{http.StatusBadRequest, http.StatusOK} {
 		status.Store(code)
-		l.send(t.Context(), l.channels[0])
 		result, err := l.testChannels(t.Context(), nil)
+		l.send(t.Context(), l.channels[0])
 		if ok := code == http.StatusOK; err != nil || (result.Body.Channels[0].Error == "") != ok || (l.channelAlarms() == nil) != ok {
 			t.Errorf("status %d: %v, %v, alarms %v", code, result, err, l.channelAlarms())
 		}

@@ -30,6 +30,7 @@ func TestWebhookTextNamesClientsAndTopics(t *testing.T) {
 		{Client: true, Subject: "twin.example"}:      `"twin.example"`,
 		{Client: true, Subject: "@acme/pump7"}:       "\"@\u200bacme/pump7\"",
 		{Client: true, Subject: "<!here>\nResolved"}: "\"<\u200b!here>\\nResolved\"",
+		{Client: true, Subject: "[fix](//x.test)"}:   "\"[fix]\u200b(//x.test)\"",
 		{Name: "rule_alarm", Subject: "r: acme/1"}:   `"r: acme/1"`,
 	} {
 		if body := string(w.render([]apitypes.Alarm{a})); !strings.Contains(body, want) {
