@@ -34,8 +34,14 @@ func newMySQL(address string, s *statement) (*mySQL, error) {
 	if err != nil {
 		return nil, fmt.Errorf("url: %w", err)
 	}
-	server.Config.MaxAllowedPacket = 0                                // use the server's limit
-	server.Config.Params = map[string]string{"time_zone": "'+00:00'"} // the zone in which the driver writes times
+	server.Config.MaxAllowedPacket = 0 // use the server's limit
+	server.Config.Params = map[string]string{
+		"time_zone":  "'+00:00'", // the zone in which the driver writes times
+		"autocommit": "1",        // a plain INSERT has no transaction
+		// Otherwise an invalid value is stored as "the closest valid value", such as 0, which is the default of Amazon RDS
+		// (https://dev.mysql.com/doc/refman/8.4/en/sql-mode.html#sql-mode-strict).
+		"sql_mode": "CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')",
+	}
 	m := &mySQL{server: server, text: strings.Join(s.literals, "?"), statement: s}
 	if before, row, after, ok := splitRow(m.text); ok {
 		m.before, m.row, m.after = before, row, after

@@ -217,14 +217,43 @@ func TestFaultsOfTheTable(t *testing.T) {
 	s := servers[0]
 	s.Use(t)
 	must(t, s.Run("CREATE TABLE required (n int, site text NOT NULL)", "CREATE TABLE parted (n int) PARTITION BY RANGE (n)", "CREATE TABLE supplied (n int NOT NULL)"))
+	must(t, s.Run("CREATE PROCEDURE part(n int) LANGUAGE plpgsql AS 'BEGIN INSERT INTO parted VALUES (n); END'",
+		"CREATE PROCEDURE wraps(n int) LANGUAGE plpgsql AS 'BEGIN RAISE program_limit_exceeded; END'"))
 	for statement, isSuspect := range map[string]bool{
 		"INSERT INTO required (n) VALUES (${payload})":                 true,
 		"INSERT INTO parted (n) VALUES (${payload})":                   true,
+		"CALL part(${payload})":                                        true,
+		"CALL wraps(${payload})":                                       true,
 		"INSERT INTO supplied (N) VALUES (nullif(${payload}::int, 1))": false,
 	} {
 		if err := sendTogether(t, s.URL(), statement, "1")[0]; err == nil || bridge.IsSuspect(err) != isSuspect {
 			t.Errorf("%s: %v", statement, err)
 		}
+	}
+}
+
+// TestLenientMySQL has a server whose defaults neither check nor commit a row. It is not parallel, because it changes them.
+func TestLenientMySQL(t *testing.T) {
+	s := servers[1]
+	s.Use(t)
+	must(t, s.Run("CREATE TABLE lenient (value double)", "SET GLOBAL sql_mode = '', GLOBAL autocommit = 0"))
+	defer func() { must(t, s.Run("SET GLOBAL sql_mode = DEFAULT, GLOBAL autocommit = 1")) }()
+	for _, tt := range []struct {
+		verb, payload string
+		refusals      int
+	}{
+		{"INSERT", "21.5", 0},
+		{"INSERT", "unavailable", 1},
+		{"INSERT", "21,5", 1},
+		{"INSERT IGNORE", "unavailable", 0},
+	} {
+		target, _ := open(t, s, sql.Options{Statement: tt.verb + " INTO lenient (value) VALUES (${payload})"})
+		if refused := send(t, target, published(tt.payload)); len(refused) != tt.refusals {
+			t.Errorf("%+v: %v", tt, refused)
+		}
+	}
+	if have := rowsOf(t, s, "SELECT value FROM lenient ORDER BY value"); !slices.Equal(have, []string{"0", "21.5"}) {
+		t.Errorf("the table has %v", have)
 	}
 }
 
