@@ -129,7 +129,7 @@ func TestScheduleCoversTheWholeBroker(t *testing.T) {
 	p.open("#/settings")
 	p.fill("Backup interval", "24h")
 	p.click("Save")
-	p.see(".notices", "archives of the whole broker")
+	p.see(".notices", "Saved.")
 	p.open("#/backups")
 	p.see("#schedule", "The whole broker is archived")
 

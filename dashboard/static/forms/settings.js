@@ -96,13 +96,10 @@ export function settingsForm(key, focus) {
       const edited = [...before.keys(), ...after.keys()].filter((path) => before.get(path) !== after.get(path));
       if (edited.length === 0) return 'No settings changed.';
       const body = { settings: Object.fromEntries(edited.map((path) => [path, after.get(path) ?? settings.get(path)?.default ?? ''])) };
-      const startsSchedule = settings.get('backups.interval')?.value === 'off' && (body.settings['backups.interval'] ?? 'off') !== 'off';
-      const addsArchive = startsSchedule && !edited.includes('backups.archive') && settings.get('backups.archive')?.source === 'default';
-      if (addsArchive) body.settings['backups.archive'] = 'true';
       const done = await confirmDisconnect((options) => send('PATCH', 'config/settings', { ...options, body }));
       done.warnings?.forEach(warn);
       await reload();
-      return `Saved.${addsArchive ? ' Scheduled backups are archives of the whole broker, including its secrets.' : ''}${restartNote(done.waiting_for_restart)}`;
+      return `Saved.${restartNote(done.waiting_for_restart)}`;
     }
     const submit = () => attempt(() => save().catch((err) => {
       put(state, errorText(err));

@@ -19,7 +19,7 @@ const pathOf = (b) => /** @type {const} */ (`backups/${encodeURIComponent(b.name
 function scheduleCard(signal) {
   const card = h('section', { class: 'card', id: 'schedule', hidden: true });
   const save = (/** @type {Record<string, string>} */ settings) => attempt(async () => {
-    await send('PATCH', 'config/settings', { body: { settings: { ...settings, 'backups.archive': 'true' } } });
+    await send('PATCH', 'config/settings', { body: { settings } });
     await load();
     return 'Schedule saved.';
   });
@@ -33,7 +33,7 @@ function scheduleCard(signal) {
     else if (archive === 'true') show(h('p', {}, `The whole broker is archived every ${interval}.`), false);
     else {
       show(h('p', { class: 'warn' }, `Only the store is backed up, every ${interval}. A restore on a new host would lack the listeners, bridges, rules, accounts and settings.`),
-        offer('Back up the whole broker', {}));
+        offer('Back up the whole broker', { 'backups.archive': 'true' }));
     }
     card.hidden = false;
   }

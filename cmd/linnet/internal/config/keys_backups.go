@@ -23,8 +23,8 @@ func (b *Backups) keys() Keys {
 			"maximum_age", or(Duration(&b.MaximumAge, 0, time.Second, 730*day, time.Second), &b.MaximumAge, "auto").defaulting("auto"),
 			"Age of the last good backup at which an alarm is raised. auto is twice the interval, or no alarm without a schedule.",
 		},
-		{"include_keys_and_bans", Boolean(&b.IncludeKeysAndBans, false), "Include API keys and bans in backups."},
-		{"archive", Boolean(&b.Archive, false), "Make each scheduled backup an archive of the whole broker, including its configuration and secrets."},
+		{"include_keys_and_bans", Boolean(&b.IncludeKeysAndBans, false), "Include API keys and bans in backups of only the store."},
+		{"archive", Boolean(&b.Archive, true), "Make each scheduled backup an archive of the whole broker, including its configuration and secrets. If false, it has only the store."},
 		{
 			"admins_download_archives", without(changeable|editable, Boolean(&b.AdminsDownloadArchives, false)), // an admin must not grant it to itself
 			"Let all API keys and accounts with the admin scope download archives, and thus all secrets.",

@@ -175,11 +175,6 @@ func prepareBackups(p *plan) startFunc {
 		if dir := p.config.Backups.Directory; dir != "" {
 			p.fail("backups.directory", probeCreate(filepath.Join(dir, "NAME")))
 		}
-		if len(p.config.Stored()) > 0 {
-			for _, text := range backups.ScheduleWarnings(p.config) {
-				p.warn("backups.archive", "%s", text)
-			}
-		}
 	})
 	return func() (running, error) {
 		stores.RemovePartial(p.log.Logger, p.config.DataDir, backups.Dir(p.config))
@@ -190,9 +185,6 @@ func prepareBackups(p *plan) startFunc {
 		var stop func()
 		return running{
 			reload: func(next *config.Config) (c change, _ error) {
-				if config.Affects(p.reload.changed, "backups") {
-					c.warnings = backups.ScheduleWarnings(next)
-				}
 				if next.Backups.Interval > 0 {
 					m.Reload()
 				}

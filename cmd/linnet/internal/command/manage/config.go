@@ -75,7 +75,7 @@ func newConfigSet(std cli.Streams) *cobra.Command {
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, disconnectUsage)
 	cmd.Example = "  linnet config set limits.maximum_clients=5000 queues.maximum_bytes=128MiB\n" +
 		"  linnet config set capabilities.maximum_packet_size=64KiB\n" +
-		"  linnet config set backups.interval=24h backups.archive=true"
+		"  linnet config set backups.interval=24h"
 	return cmd
 }
 

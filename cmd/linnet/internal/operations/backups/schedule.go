@@ -167,12 +167,3 @@ func (m *Manager) prune(keep int) (failure error) {
 	}
 	return failure
 }
-
-// ScheduleWarnings returns a warning if the scheduled backups omit run-time changes, which may have no other copy.
-func ScheduleWarnings(cfg *config.Config) []string {
-	if cfg.Backups.Interval == 0 || cfg.Backups.Archive || !cfg.RuntimeChanges {
-		return nil
-	}
-	return []string{"scheduled backups have only the store, without the listeners, bridges, rules, accounts and settings that were changed at run time; " +
-		"to back up the whole broker, set backups.archive=true"}
-}
