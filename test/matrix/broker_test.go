@@ -223,7 +223,8 @@ func (b *broker) startRedis() (address string) {
 	need.Program(b.t, "redis-server")
 	address = testport.Address(b.t)
 	_, port, _ := strings.Cut(address, ":")
-	cmd := exec.CommandContext(context.WithoutCancel(b.t.Context()), "redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", b.dir, "--save", "")
+	cmd := exec.CommandContext(context.WithoutCancel(b.t.Context()), "redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", b.dir, "--save", "",
+		"--appendonly", "yes", "--appendfsync", "always")
 	if err := cmd.Start(); err != nil {
 		b.t.Fatal(err)
 	}

@@ -92,7 +92,7 @@ func serve(t *testing.T, engine, program, dir string, args ...string) *server {
 	s := &server{t: t}
 	env := []string{"LINNET_ADMIN_ADDRESS=off", "LINNET_STORE_ENGINE=" + engine, "LINNET_SESSIONS_WILL_RESTART_DELAY=1s"}
 	if engine == "redis" {
-		env = append(env, "LINNET_STORE_REDIS_URL="+s.startRedis(dir))
+		env = append(env, "LINNET_STORE_REDIS_URL="+s.startRedis(dir), "LINNET_STORE_DURABILITY=none") // its data is in a snapshot
 	}
 	s.process = &crash.Process{Program: program, Env: env, Args: args, Dir: dir, Patience: time.Minute}
 	var err error

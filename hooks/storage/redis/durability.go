@@ -21,30 +21,63 @@ func (s *Store) Durability() kv.Durability {
 	return kv.Volatile
 }
 
-// warnVolatile warns at startup if the server loses acknowledged data when it
-// stops, which no durability class expresses.
-func (s *Store) warnVolatile() {
+// Persistence is which failures a server's data survives.
+type Persistence uint8
+
+// The values of Persistence, from the weakest.
+const (
+	NotPersistent Persistence = iota // the server loses data when it is killed, or evicts it
+	Written                          // data survives a crash of the server
+	Synced                           // data survives a crash of its host
+)
+
+// checkPersistence returns an error if the server's settings visibly give less than the options require. Otherwise it
+// logs the level, unless that is the highest.
+func (s *Store) checkPersistence() error {
 	ctx, cancel := s.timeout()
 	defer cancel()
-	settings, err := s.client.ConfigGet(ctx, "appendonly").Result()
-	if err == nil && settings["appendonly"] == "no" {
-		s.opts.Logger.Warn("redis loses all writes since its last snapshot when it stops, or all data if snapshots are disabled; set appendonly yes in the Redis configuration",
-			"store", s.name())
+	// Hosted servers forbid these commands, so nothing is known about them.
+	settings, _ := s.client.ConfigGet(ctx, "*append*").Result()
+	memory, _ := s.client.InfoMap(ctx, "memory").Result()
+	have, fix := persistenceOf(settings, memory["Memory"], s.synced.Load())
+	if have < s.opts.Persistence {
+		return &PersistenceError{Have: have, Fix: fix}
 	}
+	if have < Synced {
+		s.opts.Logger.Info("redis limits the durability level", "store", s.name(), "level", have.Level(), "fix", fix)
+	}
+	return nil
 }
 
-// warnEviction warns at startup if the server evicts acknowledged data when its memory
-// is full. Policies that begin with volatile- do not: they evict only keys with a time
-// to live, and the store's records have none.
-func (s *Store) warnEviction() {
-	ctx, cancel := s.timeout()
-	defer cancel()
-	info, err := s.client.InfoMap(ctx, "memory").Result()
-	memory := info["Memory"]
-	if policy := memory["maxmemory_policy"]; err == nil && strings.HasPrefix(policy, "allkeys-") && memory["maxmemory"] != "0" {
-		s.opts.Logger.Warn("redis evicts stored sessions and messages when its memory is full; set maxmemory-policy noeviction in the Redis configuration",
-			"store", s.name(), "maxmemory_policy", policy, "maxmemory", memory["maxmemory"])
+// Level returns the durability level of a broker on such a server: "none", "os" or "fsync".
+func (p Persistence) Level() string { return [...]string{"none", "os", "fsync"}[p] }
+
+// PersistenceError is the error of a server whose settings give less than Options.Persistence.
+type PersistenceError struct {
+	Have Persistence
+	Fix  string // the settings that make the server Synced
+}
+
+func (e *PersistenceError) Error() string {
+	return fmt.Sprintf("the Redis server gives only the durability level %s, so it can lose acknowledged messages; set %s in its configuration", e.Have.Level(), e.Fix)
+}
+
+// persistenceOf returns the most that a server can give, by the settings that it reveals, and those that would make it
+// Synced (https://redis.io/docs/latest/operate/oss_and_stack/management/persistence/). Eviction policies that begin with
+// volatile- are safe: they evict only keys with a time to live, and the store's records have none.
+func persistenceOf(settings, memory map[string]string, synced bool) (have Persistence, fix string) {
+	have = Synced
+	var fixes []string
+	lower := func(applies bool, to Persistence, setting string) {
+		if applies {
+			have, fixes = min(have, to), append(fixes, setting)
+		}
 	}
+	lower(settings["appendonly"] == "no", NotPersistent, "appendonly yes")
+	lower(!synced && settings["appendfsync"] != "" && settings["appendfsync"] != "always", Written, "appendfsync always")
+	lower(settings["no-appendfsync-on-rewrite"] == "yes", Written, "no-appendfsync-on-rewrite no")
+	lower(strings.HasPrefix(memory["maxmemory_policy"], "allkeys-") && memory["maxmemory"] != "0", NotPersistent, "maxmemory-policy noeviction")
+	return have, strings.Join(fixes, " and ")
 }
 
 func (s *Store) checkDurability(ctx context.Context) error {

@@ -52,6 +52,38 @@ func TestStoreClasses(t *testing.T) {
 	}
 }
 
+// A server that gives too little is refused with the settings that it needs, and is left free for the next start.
+func TestRequiredPersistence(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		args string
+		have redis.Persistence
+		fix  string
+	}{
+		{"--appendonly no", redis.NotPersistent, "appendonly yes and appendfsync always"},
+		{"--appendonly yes --appendfsync no", redis.Written, "appendfsync always"},
+		{"--appendonly yes --appendfsync always --no-appendfsync-on-rewrite yes", redis.Written, "no-appendfsync-on-rewrite no"},
+		{"--appendonly yes --appendfsync always --maxmemory 99mb --maxmemory-policy allkeys-lru", redis.NotPersistent, "maxmemory-policy noeviction"},
+		{"--appendonly yes --appendfsync always", redis.Synced, ""},
+		{"--rename-command CONFIG hidden", redis.Synced, ""},
+	} {
+		t.Run(test.args, func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t, strings.Fields(test.args)...)
+			for _, required := range []redis.Persistence{redis.Synced, redis.Written, redis.NotPersistent} {
+				store, err := redis.NewStore(redis.Options{URL: s.url(), Persistence: required}, storage.Options{})
+				if required <= test.have {
+					if err != nil || store.Close() != nil {
+						t.Errorf("%s: %v", required.Level(), err)
+					}
+				} else if e, ok := errors.AsType[*redis.PersistenceError](err); !ok || e.Have != test.have || e.Fix != test.fix {
+					t.Errorf("%s: %v", required.Level(), err)
+				}
+			}
+		})
+	}
+}
+
 // Two brokers on one prefix: the second is refused while the first lives, and
 // takes over when it has gone.
 func TestStoreOneBroker(t *testing.T) {

@@ -49,6 +49,9 @@ type Options struct {
 	Lease   time.Duration
 	Timeout time.Duration // for one command; 5 s
 
+	// Persistence is the least that the server must give. Open fails with a *PersistenceError if its settings show less.
+	Persistence Persistence
+
 	Logger *slog.Logger // nil: none
 }
 
@@ -132,13 +135,14 @@ func open(o Options, last *Store) (*Store, error) {
 	if err := s.connect(servers); err != nil {
 		return nil, err
 	}
-	if last == nil {
-		s.warnVolatile()
-		s.warnEviction()
-	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.wg.Go(func() { s.heartbeat(ctx) })
+	if last == nil { // a running broker is not stopped for a change of the settings
+		if err := s.checkPersistence(); err != nil {
+			return nil, errors.Join(err, s.Close())
+		}
+	}
 	return s, nil
 }
 

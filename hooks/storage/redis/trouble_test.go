@@ -89,7 +89,7 @@ func TestEvictionPolicies(t *testing.T) {
 			if err := store.Close(); err != nil {
 				t.Error(err)
 			}
-			if warned := strings.Contains(log.String(), "set maxmemory-policy noeviction"); warned != test.warned {
+			if warned := strings.Contains(log.String(), "maxmemory-policy noeviction"); warned != test.warned {
 				t.Errorf("warned: %v, want %v: %s", warned, test.warned, log.String())
 			}
 		})

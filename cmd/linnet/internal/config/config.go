@@ -291,7 +291,13 @@ type Store struct {
 	RedisName  string // prefix of the keys
 	// MosquittoDB is the file that a new store is initialized from, "" for none.
 	MosquittoDB string
+	// FromComqttFlag is set if comqtt's -storage-way has selected the engine.
+	FromComqttFlag bool
 }
+
+// TakesRedisAsItIs reports whether the store's settings are another broker's, which has no durability levels. The level
+// is then the highest that the Redis server gives.
+func (c *Config) TakesRedisAsItIs() bool { return c.Imported != nil || c.Store.FromComqttFlag }
 
 // Cluster configures the replication of the store to other nodes. It is off without an Address or Join.
 type Cluster struct {

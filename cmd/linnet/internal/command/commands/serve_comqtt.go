@@ -35,7 +35,7 @@ func (f *comqttFlags) apply(cfg *config.Config, flags *pflag.FlagSet) error {
 		if f.storageWay >= uint(len(migrate.ComqttEngines)) {
 			return cli.Usagef("flag -storage-way: %d is not valid; use 0 for no store, 1 for bolt, 2 for badger or 3 for redis", f.storageWay)
 		}
-		cfg.Store.Engine = migrate.ComqttEngines[f.storageWay]
+		cfg.Store.Engine, cfg.Store.FromComqttFlag = migrate.ComqttEngines[f.storageWay], true
 	}
 	toRedis := flags.Changed("redis") || flags.Changed("redis-pass") || flags.Changed("redis-db")
 	if toRedis || cfg.Store.Engine == config.Redis && !cfg.Store.RedisURL.Given() {

@@ -25,7 +25,14 @@ func ImportFiles(broker string, names []string, dir string) (_ *config.Config, e
 		files = append(files, emqxFile{name, text})
 	}
 	if broker != EMQX {
-		return Import(broker, names[0], files[0].text)
+		cfg, err := Import(broker, names[0], files[0].text)
+		if err == nil && cfg.Store.Engine == config.Redis { // the written file must start with any server, like the original
+			cfg.Store.Durability = config.None
+			cfg.Imported.Notes["store.durability"] = []string{
+				"With its default settings, Redis loses data when it is killed. Set appendonly yes and appendfsync always there, and then remove this line.",
+			}
+		}
+		return cfg, err
 	}
 	if dir != "" {
 		if dir, err = filepath.Abs(dir); err != nil {

@@ -89,11 +89,30 @@ func initialize(s *storage.Store, cfg *config.Config, log *slog.Logger) (mqtt.St
 
 // openRedis takes over a store in a Redis server.
 func openRedis(cfg *config.Config, url string, log *slog.Logger) (mqtt.Store, error) {
-	s, err := redis.NewStore(redis.Options{URL: url, Prefix: cfg.Store.RedisName}, storage.Options{Logger: log})
+	s, err := redis.NewStore(redis.Options{URL: url, Prefix: cfg.Store.RedisName, Persistence: requiredOfRedis(cfg)}, storage.Options{Logger: log})
+	if e, ok := errors.AsType[*redis.PersistenceError](err); ok {
+		return nil, cfg.KeyError("store.durability", fmt.Errorf("%w, or accept that with store.durability: %s", e, e.Have.Level()))
+	}
 	if err != nil {
 		return nil, err // avoid a nil pointer in a non-nil interface
 	}
 	return initialize(s, cfg, log)
+}
+
+// requiredOfRedis returns the persistence that the highest durability level in a configuration needs.
+func requiredOfRedis(cfg *config.Config) (required redis.Persistence) {
+	if cfg.TakesRedisAsItIs() {
+		return redis.NotPersistent
+	}
+	needs := map[string]redis.Persistence{config.Fsync: redis.Synced, config.OS: redis.Written}
+	required = needs[cfg.Store.Durability]
+	for i := range cfg.Listeners {
+		required = max(required, needs[cfg.Listeners[i].Durability])
+	}
+	for _, topic := range cfg.Store.Topics {
+		required = max(required, needs[topic.Durability])
+	}
+	return required
 }
 
 // OpenScratch returns an empty store in memory in place of the configured one, or nil if none is configured.
