@@ -103,8 +103,14 @@ func TestItems(t *testing.T) {
 		{settings: webhook},
 		{settings: webhook + "store: {engine: none}", change: memory},
 		{settings: "store: {engine: none}"},
+		{settings: "store: {engine: redis, redis_url: 'redis://a'}", node: "{}", change: "durability of Redis"},
+		{settings: "store: {engine: redis, redis_url: 'redis://a'}", node: `{"synced": true}`},
+		{settings: "bridges: [{name: a, filters: [a], sql: {url: 'mysql://a/b', statement: x}}]", change: "MySQL bridges"},
+		{settings: "bridges: [{name: a, filters: [a], sql: {url: 'postgres://a/b', statement: x}}]"},
+		{settings: "backups: {interval: 1h}", change: "scheduled backups"},
+		{settings: "backups: {interval: 1h, archive: true}"},
 	} {
-		r := run(t.Context(), installationOf(t, tt.settings, map[string]string{"/node": tt.node, "/bans": "{}"}), oldestRelease, items)
+		r := run(t.Context(), installationOf(t, tt.settings, map[string]string{"/node": tt.node, "/store": tt.node, "/bans": "{}"}), oldestRelease, items)
 		if subjects(r.Changes) != tt.change || subjects(r.Uninspected) != tt.uninspected {
 			t.Errorf("%+v: got %q", tt, r)
 		}

@@ -14,6 +14,7 @@ import (
 var items = slices.Concat(
 	generalItems,
 	sessionItems,
+	outsideItems,
 )
 
 var generalItems = []item{
