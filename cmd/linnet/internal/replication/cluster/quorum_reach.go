@@ -30,3 +30,6 @@ func (e *Edge) SeesLease() bool {
 	defer e.mu.Unlock()
 	return e.views[e.leader].Leased
 }
+
+// IsJoining returns false, because an edge node never counts toward the quorum.
+func (*Edge) IsJoining() bool { return false }

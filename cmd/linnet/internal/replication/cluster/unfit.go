@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -55,6 +56,9 @@ func (r *report) whyUnfit(release string) string {
 
 // IsBlank reports whether this node still lacks the cluster's data, if there is a cluster.
 func (n *Node) IsBlank() bool { return n.grant.isBlank() }
+
+// IsJoining reports whether this node does not count toward the quorum yet.
+func (n *Node) IsJoining() bool { return n.IsBlank() || !slices.Contains(n.voters(), n.opts.Address) }
 
 // mayCampaign returns why this node must not stand for election, nil if it may.
 func (n *Node) mayCampaign() error {

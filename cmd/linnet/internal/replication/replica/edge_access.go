@@ -212,7 +212,7 @@ func (g *gateway) answerRefusal(w http.ResponseWriter, r *http.Request) {
 	if g.links.draining.Load() {
 		err = errDraining
 	} else if g.links.check.awaitCurrent(ctx) {
-		err = g.links.check.unready()
+		err = g.links.unready()
 	}
 	if err != nil {
 		_, _ = io.WriteString(w, err.Error()) // the leader may have gone

@@ -44,6 +44,7 @@ type leaderFinder interface {
 	DialLink(ctx context.Context) (node string, conn net.Conn, err error)
 	ReachesQuorum() bool
 	SeesLease() bool
+	IsJoining() bool
 }
 
 // start links the gateway to the leader, until g.cancel is called.

@@ -57,7 +57,7 @@ const probeTimeout = 300 * time.Millisecond
 
 // relayProbe reports whether the client has been sent the leader's response, and closed.
 func (g *gateway) relayProbe(listener string, r *http.Request, client *peekedConn) bool {
-	if g.links.check.unready() != nil || g.links.check.refusal(listener) != nil { // the leader does not know that
+	if g.links.unready() != nil || g.links.check.refusal(listener) != nil { // the leader does not know that
 		return false
 	}
 	ctx, cancel := context.WithTimeout(g.relay.ctx, probeTimeout)

@@ -43,7 +43,7 @@ func (s *followerAPI) handleShared(l *config.Listener, conn net.Conn) error {
 		if g.links.draining.Load() {
 			return errors.Join(errDraining, client.Close())
 		}
-	case !canRelay || r.URL.Path == "/healthz" && g.links.check.unready() != nil:
+	case !canRelay || r.URL.Path == "/healthz" && g.links.unready() != nil:
 		return s.serveShared(l, peeked)
 	}
 	return g.relay.forward(l.ID, peeked)

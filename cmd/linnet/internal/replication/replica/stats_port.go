@@ -109,6 +109,8 @@ func (g *gateway) whyUnavailable() string {
 		return errDraining.Error()
 	case g.links.check.unready() != nil:
 		return "a listener of this edge node does not match the leader's; see its log, or ask a data node"
+	case g.links.unready() != nil:
+		return errJoining.Error()
 	}
 	return "this node cannot reach a cluster leader; see its log, or ask another node"
 }

@@ -231,10 +231,21 @@ func (u *uplinks) await(ctx context.Context) (*edge.Uplink, error) {
 // healthWait is how long a health check waits for a link. Load balancers commonly give up after one second.
 const healthWait = 500 * time.Millisecond
 
+var errJoining = errors.New("this data node does not count toward the quorum yet; see linnet cluster status")
+
+// unready returns why this node fails its health checks even with a leader, or nil. A joining node could relay clients, but
+// whoever restarts the nodes one by one would then stop another too early.
+func (u *uplinks) unready() error {
+	if u.node != nil && u.node.IsJoining() {
+		return errJoining
+	}
+	return u.check.unready()
+}
+
 // healthy reports whether there is a link, or an election is likely to provide one. If all nodes failed their checks during
 // an election, a load balancer would close the connections that are waiting for it, or have just been accepted.
 func (u *uplinks) healthy(ctx context.Context) bool {
-	if u.check.unready() != nil {
+	if u.unready() != nil {
 		return false
 	}
 	if u.expectsLeader() {

@@ -21,10 +21,12 @@ func unlinked(t *testing.T) *uplinks {
 // fakeNode is a node without a link to a leader.
 type fakeNode struct {
 	leaderFinder
-	quorum, leased bool
+	quorum, leased, joining bool
 }
 
 func (n fakeNode) ReachesQuorum() bool { return n.quorum }
+
+func (n fakeNode) IsJoining() bool { return n.joining }
 
 func (n fakeNode) newKeeper() *edge.Keeper {
 	return edge.NewKeeper(edge.KeeperOptions{Timeout: relayTimeout, Leased: func() bool { return n.leased }})
@@ -37,6 +39,7 @@ func TestHealthCheckWithoutALeader(t *testing.T) {
 		want  bool
 	}{
 		{10 * time.Second, fakeNode{quorum: true}, true},
+		{10 * time.Second, fakeNode{quorum: true, joining: true}, false},
 		{time.Second, fakeNode{}, false},
 		{relayTimeout, fakeNode{quorum: true}, false},
 		{time.Minute, fakeNode{quorum: true, leased: true}, true},
