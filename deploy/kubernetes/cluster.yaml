@@ -143,10 +143,11 @@ spec:
             exec:
               command: [/usr/bin/linnet, healthcheck]
             periodSeconds: 2
-            failureThreshold: 60
+            # Opening a large store on a slow disk can take minutes.
+            failureThreshold: 300
             timeoutSeconds: 5
-          # A node that cannot reach a leader is not ready, and its WebSocket listener does not
-          # respond. /readyz would remove all three pods from the Service when the store is
+          # A node is not ready until it reaches a leader and counts toward the quorum.
+          # /readyz would remove all three pods from the Service when the store is
           # full, which would keep clients from draining it.
           readinessProbe:
             exec:

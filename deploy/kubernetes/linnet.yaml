@@ -92,7 +92,8 @@ spec:
             exec:
               command: [/usr/bin/linnet, healthcheck]
             periodSeconds: 2
-            failureThreshold: 60
+            # Opening a large store on a slow disk can take minutes.
+            failureThreshold: 300
             timeoutSeconds: 5
           readinessProbe:
             exec:

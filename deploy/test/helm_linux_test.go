@@ -81,6 +81,7 @@ func helmGuide(s *shell) {
 	s.leave(guideUser + host)
 	s.run(helmUpgrade + "--set config.log.level=debug; kubectl rollout status statefulset/linnet")
 	s.find(guideUser + host)
+	s.refused("helm upgrade linnet $CHART --set minReadySeconds=3", "would turn off the user database")
 	s.fails("mosquitto_pub -t a -m b"+host, "Connection Refused")
 }
 
@@ -284,7 +285,7 @@ spec:
 	s.run(`kubectl apply -f crd.yaml; ./linnet certs --dir tls --host mqtt.example.com
 		kubectl create secret tls linnet-tls --cert tls/server.pem --key tls/server.key
 		PASSWORD=for-metrics; ` + s.manual("docs/scale/helm.md", "Production values", 0))
-	s.run(helmInstall + "edge.enabled=true,edge.replicas=1,edge.drainSeconds=1")
+	s.run(helmInstall + "edge.enabled=true,edge.replicas=1,edge.drainSeconds=1,persistence.size=20Gi")
 	s.run(helmUpgrade + "--set edge.enabled=false,edge.autoscaling.enabled=true --dry-run=server | grep LINNET_CLUSTER_ADDRESS")
 	s.run(helmUpgrade + "-f values.yaml --wait; " + helmHealthy)
 	publish := "mosquitto_pub -V 5 -q 1 -m m -p 8883 --cafile tls/ca.pem --insecure " + podLogin(s)(edgePod) + " -t "

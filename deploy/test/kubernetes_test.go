@@ -12,6 +12,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"sigs.k8s.io/yaml"
 )
@@ -29,6 +30,7 @@ type objects struct {
 	maps     []corev1.ConfigMap
 	secrets  []corev1.Secret
 	budgets  []policyv1.PodDisruptionBudget
+	policies []networkingv1.NetworkPolicy
 
 	deployments []appsv1.Deployment
 	autoscalers []autoscalingv2.HorizontalPodAutoscaler
@@ -80,6 +82,8 @@ func parse(t *testing.T, text []byte) (all objects) {
 			all.secrets = append(all.secrets, decode[corev1.Secret](t, doc))
 		case "policy/v1 PodDisruptionBudget":
 			all.budgets = append(all.budgets, decode[policyv1.PodDisruptionBudget](t, doc))
+		case "networking.k8s.io/v1 NetworkPolicy":
+			all.policies = append(all.policies, decode[networkingv1.NetworkPolicy](t, doc))
 		default:
 			t.Errorf("document %d is a %q of %q, which this test does not know", i, kind.Kind, kind.APIVersion)
 		}

@@ -22,7 +22,7 @@ func TestUnit(t *testing.T) {
 	if !strings.Contains(string(text), " /usr/bin/linnet serve ") {
 		t.Fatal("the unit starts another program")
 	}
-	for _, want := range []string{"\nType=notify\n", "\nExecReload=", "\nWatchdogSec=", "\nProtectSystem=strict\n"} {
+	for _, want := range []string{"\nType=notify\n", "\nExecReload=", "\nWatchdogSec=", "\nProtectSystem=strict\n", " AF_NETLINK"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the unit has no %q", strings.TrimSpace(want))
 		}

@@ -97,8 +97,11 @@ metrics:
     tlsConfig: {}
 
 networkPolicy:
-  # Allows only this release's nodes to reach the cluster port. All other ports stay open.
+  # Opens only the ports of the listeners, of service.extraPorts and of metrics, and the cluster port to this release's nodes.
   enabled: false
+  # Who may reach the first two, and who the metrics, as the "from" lists of a NetworkPolicy. Default: everybody.
+  clientsFrom: []
+  metricsFrom: []
 
 # An upgrade fails before any pod changes if one of these checks fails.
 checks:

@@ -12,6 +12,13 @@
 {{-   fail "metrics.serviceMonitor.enabled needs metrics.enabled" -}}
 {{- end -}}
 
+{{- /* An upgrade with --set forgets the earlier values, which would lock out all users of the database. */ -}}
+{{- $installed := lookup "v1" "Secret" .Release.Namespace (include "linnet.latestConfigName" (list . "linnet.files")) -}}
+{{- $hadDatabase := ((dig "data" "linnet.yaml" "" $installed | b64dec | fromYaml).access).user_database -}}
+{{- if and $hadDatabase (kindIs "invalid" ((.Values.config).access).user_database) -}}
+{{-   fail "this upgrade would turn off the user database; keep it with --reset-then-reuse-values, or set config.access.user_database=false" -}}
+{{- end -}}
+
 {{- /* Helm deletes a generated Secret that is no longer rendered, even if the values now name it as an existing one. */ -}}
 {{- range $suffix, $existing := dict "users" .Values.auth.existingSecret "machines" .Values.cluster.existingSecret "edge" (and .Values.cluster.existingSecret (.Values.edge).existingSecret) -}}
 {{-   if eq (toString $existing) (printf "%s-%s" $name $suffix) -}}

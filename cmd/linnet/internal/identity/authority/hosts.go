@@ -1,6 +1,7 @@
 package authority
 
 import (
+	"log/slog"
 	"net"
 	"os"
 	"slices"
@@ -18,10 +19,17 @@ func LocalHostName() string {
 // identity returns the addresses and the name of this host, as far as they are known. Clients do not use those of a container.
 func identity() (addresses []net.Addr, name string) {
 	if !config.InImage() {
-		addresses, _ = net.InterfaceAddrs()
+		addresses, _ = net.InterfaceAddrs() // see warnWithoutAddresses
 		name, _ = os.Hostname()
 	}
 	return addresses, name
+}
+
+// warnWithoutAddresses logs that a listener's certificate lacks the addresses of this host, if they cannot be listed.
+func warnWithoutAddresses(log *slog.Logger, l *config.Listener) {
+	if _, err := net.InterfaceAddrs(); err != nil && len(l.TLS.Hosts) == 0 && !config.InImage() {
+		log.Warn("cannot list this host's addresses for the certificate; set tls.hosts, or allow AF_NETLINK", "listener", l.ID, "err", err)
+	}
 }
 
 // LocalHostNames returns all the names that a certificate should cover, the chosen one first.

@@ -81,6 +81,7 @@ func (ca *CA) Serve(ctx context.Context, cfg *config.Config, previous *Served) (
 			return nil, err
 		}
 		ca.log.Info("issued a server certificate", "hosts", pemfile.Hosts(template), "not_after", next.listeners[l.ID].Leaf.NotAfter)
+		warnWithoutAddresses(ca.log, l)
 		changed = true
 	}
 	if !changed && len(next.listeners) == len(previous.listeners) {
