@@ -2,18 +2,13 @@ package rest
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"reflect"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -96,29 +91,6 @@ func (api *publishAPI) publish(v tenantView, m *apitypes.MessageView) (publishRe
 	}
 	p.OK = err == nil
 	return p, err
-}
-
-// parseImport reads one line of an export.
-func parseImport(line []byte) (*packets.Publish, error) {
-	if err := textfile.Check(line); err != nil {
-		return nil, err
-	}
-	var m receivedView
-	if err := json.Unmarshal(line, &m); err != nil {
-		return nil, err
-	}
-	pk, err := packetOf(&m.MessageView)
-	if err != nil {
-		return nil, err
-	}
-	if pk.QoS > 2 {
-		return nil, fmt.Errorf("invalid QoS %d; use 0, 1 or 2", pk.QoS)
-	}
-	if len(pk.Payload) == 0 {
-		return nil, errors.New("the payload is empty, which would clear the retained message")
-	}
-	pk.Retain = true
-	return pk, nil
 }
 
 func typeOf[T any]() reflect.Type { return reflect.TypeFor[T]() }

@@ -280,9 +280,6 @@ func importStatus(err error) int {
 	if _, unreadable := errors.AsType[*json.SyntaxError](err); unreadable || errors.Is(err, errLineTooLong) {
 		return http.StatusBadRequest
 	}
-	if _, wrongType := errors.AsType[*json.UnmarshalTypeError](err); wrongType {
-		return http.StatusUnprocessableEntity
-	}
 	if status, ok := errors.AsType[huma.StatusError](problemOf(err)); ok {
 		return status.GetStatus()
 	}
