@@ -52,10 +52,36 @@ func readEMQX(files []emqxFile, environ []string, dir string) (*emqxImporter, er
 	if err := im.read(files); err != nil {
 		return nil, err
 	}
-	if im.root.Get("listener") != nil || im.root.Get("allow_anonymous") != nil {
-		return nil, errEMQX4(im.File)
+	if leftover := im.emqx4Keys(); len(leftover) > 0 && !im.isEMQX5() {
+		return nil, errEMQX4(describeSetting(leftover[0]))
 	}
 	return im, nil
+}
+
+// emqx4Keys returns the top-level settings of version 4. Later versions ignore them, with a warning.
+func (im *emqxImporter) emqx4Keys() []*hocon.Node {
+	return slices.DeleteFunc([]*hocon.Node{im.root.Get("allow_anonymous"), im.root.Get("listener")}, func(n *hocon.Node) bool { return n == nil })
+}
+
+// isEMQX5 reports whether there is a section that version 4 did not have.
+func (im *emqxImporter) isEMQX5() bool {
+	return slices.ContainsFunc([]string{"listeners", "authentication", "authorization", "dashboard.listeners"}, func(key string) bool { return im.root.Get(key) != nil })
+}
+
+// reportEMQX4Keys names what was left over from version 4.
+func (im *emqxImporter) reportEMQX4Keys() {
+	for _, n := range im.emqx4Keys() {
+		if n.Take().Text("") == "false" && !im.authn.any {
+			im.reportOpenBroker(describeSetting(n))
+		} else {
+			im.warn("%s is an EMQX 4 setting. Later versions ignore it, and so does the import.", describeSetting(n))
+		}
+	}
+}
+
+func (im *emqxImporter) reportOpenBroker(setting string) {
+	im.skipImportant("%s has no effect in EMQX 5 and later, which allow all clients unless an authenticator is configured. To require passwords, add a "+
+		"password_file under access.", setting)
 }
 
 // importEMQX returns the equivalent of the files that describe an EMQX node, and of the environment.
@@ -64,7 +90,10 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 	if err != nil {
 		return nil, err
 	}
-	for _, step := range []func(){im.authentication, im.extensions, im.bans, im.listeners, im.authorization, im.reportProxies, im.limits, im.clients, im.rules, im.reportIgnoredVariables, im.reportUnread} {
+	for _, step := range []func(){
+		im.authentication, im.extensions, im.bans, im.listeners, im.authorization, im.reportProxies, im.limits, im.clients, im.rules,
+		im.reportIgnoredVariables, im.reportEMQX4Keys, im.reportUnread,
+	} {
 		step()
 	}
 	if err := errors.Join(im.errs...); err != nil {

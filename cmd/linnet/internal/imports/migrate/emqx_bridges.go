@@ -79,6 +79,9 @@ func (im *emqxImporter) action(r *emqxRule, id string) error {
 	if err != nil {
 		return fmt.Errorf("%s at %s: %w", id, a.connector.At(), err)
 	}
+	if im.used[a.node] {
+		im.warn("%s: several rules use the action %s. Each gets its own bridge and connection, so their messages are not in order with each other.", a.node.At(), id)
+	}
 	im.addBridge(&b, a)
 	im.addRule(r, config.RuleTarget{Bridge: b.Name, QoS: 1}, arguments)
 	return nil

@@ -274,6 +274,14 @@ func TestEMQXSettings(t *testing.T) {
 	}
 }
 
+func TestEMQX5WithALeftoverKey(t *testing.T) {
+	t.Parallel()
+	cfg := installation{conf: noWebSocket + "listeners.tcp.default.bind = 1999\nallow_anonymous = false"}.imported(t)
+	if missing := strings.Join(cfg.Imported.Missing, "\n"); !strings.Contains(missing, "emqx.conf:3: allow_anonymous has no effect") || cfg.Listeners[0].Address != "0.0.0.0:1999" {
+		t.Errorf("%s, and %s", cfg.Listeners[0].Address, missing)
+	}
+}
+
 func TestEMQXInvalidInput(t *testing.T) {
 	t.Parallel()
 	for conf, want := range map[string]string{

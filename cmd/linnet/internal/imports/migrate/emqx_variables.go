@@ -55,8 +55,7 @@ func (im *emqxImporter) reportIgnoredVariables() {
 		switch value := im.variables[name]; {
 		case !strings.HasPrefix(name, "EMQX_") || settingOf(name, value) != nil:
 		case name == "EMQX_ALLOW_ANONYMOUS" && strings.Trim(value, `"'`) != "true" && !im.authn.any:
-			im.skipImportant("%s has no effect in EMQX 5 and later, which allow all clients unless an authenticator is configured. To require passwords, add a "+
-				"password_file under access.", name)
+			im.reportOpenBroker(name)
 		case emqx4Variable.MatchString(name):
 			im.skipImportant("%s is an EMQX 4 setting. Later versions ignore it, and so does the import.", name)
 		case !startupVariable.MatchString(name):
