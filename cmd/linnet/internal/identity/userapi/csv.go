@@ -132,8 +132,8 @@ func (im *importer) readRow(header []column, cells []string) error {
 	if err := a.setCells(header, cells); err != nil {
 		return err
 	}
-	if roundedNumber.MatchString(a.Name) {
-		return fmt.Errorf("the username %s looks like a number that a spreadsheet has rounded; format the column as text, or import JSON if the name is correct", a.Name)
+	if err := im.checkCells(a); err != nil {
+		return err
 	}
 	if !im.merge {
 		return im.put(&entry{User: a})
@@ -152,6 +152,29 @@ func (im *importer) readRow(header []column, cells []string) error {
 		return err
 	}
 	return im.put(&entry{User: a})
+}
+
+var (
+	formulaError = regexp.MustCompile(`^(#(NAME\?|VALUE!|REF!|DIV/0!|NUM!|NULL!|N/A|ERROR!)|Err:\d{3})$`)
+	passwordHash = regexp.MustCompile(`^\$(2[abxy]|argon2id?|pbkdf2[-\w]*|[67])\$\S{40,}$`)
+	floatID      = regexp.MustCompile(`^\d{3,}\.0$`)
+)
+
+// checkCells looks for values that a spreadsheet or a wrong column has probably changed. JSON can import them.
+func (im *importer) checkCells(a *account) error {
+	switch {
+	case roundedNumber.MatchString(a.Name):
+		return fmt.Errorf("the username %s looks like a number that a spreadsheet has rounded; format the column as text, or import JSON if the name is correct", a.Name)
+	case formulaError.MatchString(a.Password):
+		return errors.New("the password is a spreadsheet's error for a formula; format the column as text, and enter it again")
+	case passwordHash.MatchString(a.Password):
+		return errors.New("the password looks like a hash, with which anyone who knows it could log in; name the column password_hash")
+	case floatID.MatchString(a.ClientID) || roundedNumber.MatchString(a.ClientID):
+		return fmt.Errorf("the client ID %s looks like a number that a spreadsheet has changed; format the column as text, or import JSON if it is correct", a.ClientID)
+	case a.Password != strings.TrimSpace(a.Password):
+		im.tx.Warnf("the password of user %.200q has a space at its beginning or end, which clients must send too", a.Name)
+	}
+	return nil
 }
 
 func (a *account) setCells(header []column, cells []string) error {
