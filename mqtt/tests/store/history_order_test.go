@@ -23,12 +23,15 @@ import (
 //
 //   - A subscription's retained messages arrive before anything that was published after its SUBSCRIBE. That gives way
 //     if the queue is half full, while the store fails, and for the messages that are queued at a restart.
+//   - It also gives way once a waiting message has used half of its lifetime, until the queue is empty.
 //   - They are complete: a value that is replaced before its turn arrives too, unless order has given way or the connection
 //     has ended.
 //   - A topic's retained messages arrive in the order in which they were stored, except for resends, which keep the order
 //     in which they were first sent.
 //   - Nothing is lost, except QoS 0 messages with their connection. So the last value is the true one. A QoS 0 value that
 //     an interruption may have lost during a download follows that download.
+//   - That includes a burst of QoS 0 messages that exceeds the outbound buffer. If it exceeds the queue too, only QoS 0
+//     messages are lost.
 //   - A QoS 2 message arrives once.
 func TestOrderHistories(t *testing.T) {
 	t.Parallel()
@@ -57,6 +60,9 @@ type orderHistory struct {
 	topics  int
 	events  []string
 
+	qosLevels int // 2 for a history without QoS 2
+
+	conn           *pausableConn
 	client         *testkit.RawClient
 	receiveMaximum uint16
 	unacknowledged []*packets.Publish // in the order of their arrival
@@ -71,6 +77,9 @@ type orderHistory struct {
 
 	interrupted int // the last number at the last loss of the connection
 	unordered   int // messages up to this number may pass a download
+	overflowed  int // the last number at the last burst that exceeded the queue
+	overdue     int // a message that has used half of its lifetime, or 0
+	delaying    int // how many retained messages have arrived ahead of it since
 	failures    int
 }
 
@@ -103,6 +112,8 @@ func newOrderHistory(t *testing.T, seed uint64) *orderHistory {
 	}
 	h.topics = 1 + h.random.IntN([]int{5, 30, 200}[h.random.IntN(3)])
 	h.receiveMaximum = []uint16{1, 2, 5, 50}[h.random.IntN(4)]
+	h.qosLevels = min(3, 2+int(seed%3))
+	h.options.Capabilities.MaximumClientWritesPending = historyBuffer
 	if seed%5 == 4 {
 		h.options.Capabilities.MaximumDurableQueueMessages = smallQueue
 	}
@@ -114,7 +125,7 @@ func newOrderHistory(t *testing.T, seed uint64) *orderHistory {
 		h.server = h.disk.NewServer(t, h.options)
 	}
 	for i := range h.topics {
-		h.publish(i, byte(h.random.IntN(3)), true)
+		h.publish(i, byte(h.random.IntN(h.qosLevels)), true)
 	}
 	h.connect()
 	return h
@@ -139,6 +150,10 @@ func (h *orderHistory) step() {
 	switch n := h.random.IntN(40); {
 	case n < 4:
 		h.subscribe()
+	case n < 5:
+		h.publishImages()
+	case n < 7:
+		h.publishExpiring()
 	case n < 20:
 		h.publishBurst()
 	case n < 35:
@@ -156,7 +171,7 @@ func (h *orderHistory) step() {
 // publishBurst keeps the QoS 1 and 2 messages within the queue's limit, past which they are dropped whatever their order.
 func (h *orderHistory) publishBurst() {
 	for range 1 + h.random.IntN(6) {
-		qos := byte(h.random.IntN(3))
+		qos := byte(h.random.IntN(h.qosLevels))
 		if info, _ := h.server.Session("sub"); h.hasSmallQueue() && info.Queued >= smallQueue-2 {
 			qos = 0
 		}
@@ -164,13 +179,19 @@ func (h *orderHistory) publishBurst() {
 	}
 }
 
-func (h *orderHistory) publish(index int, qos byte, retain bool) {
+// record adds a message that is about to be published.
+func (h *orderHistory) record(index int, qos byte, retain bool) orderedMessage {
 	m := orderedMessage{topic: fmt.Sprintf("t/%d/%03d", index%2, index), qos: qos, retain: retain}
 	for filter := range h.filters {
 		m.expected = m.expected || topics.Match(filter, m.topic)
 	}
 	h.messages = append(h.messages, m)
 	h.log("publish %d: %+v", h.last(), m)
+	return m
+}
+
+func (h *orderHistory) publish(index int, qos byte, retain bool) {
+	m := h.record(index, qos, retain)
 	if err := h.server.Publish(m.topic, []byte(strconv.Itoa(h.last())), retain, qos); err != nil {
 		h.fail("publish: %v", err)
 	}
@@ -201,7 +222,8 @@ func (h *orderHistory) connect() {
 	for _, pk := range h.unacknowledged {
 		h.resends = append(h.resends, pk.PacketID)
 	}
-	h.client, h.unacknowledged = &testkit.RawClient{Conn: h.server.Conn(h.t)}, nil
+	h.conn = &pausableConn{Conn: h.server.Conn(h.t)}
+	h.client, h.unacknowledged = &testkit.RawClient{Conn: h.conn}, nil
 	go h.client.Read(packets.V5)
 	h.send(testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "sub"), h.receiveMaximum))
 	h.receive()
@@ -317,7 +339,7 @@ func (h *orderHistory) receive() {
 }
 
 func (h *orderHistory) handle(pk *packets.Publish) {
-	n, _ := strconv.Atoi(string(pk.Payload))
+	n, _ := strconv.Atoi(strings.TrimSpace(string(pk.Payload)))
 	h.log("  got %d: %s, QoS %d, ID %d, DUP %t, RETAIN %t, %v", n, pk.Topic, pk.QoS, pk.PacketID, pk.Dup, pk.Retain, pk.Properties.SubscriptionIDs)
 	if pk.QoS > 0 {
 		h.unacknowledged = append(h.unacknowledged, pk)
@@ -333,6 +355,7 @@ func (h *orderHistory) handle(pk *packets.Publish) {
 	if pk.QoS == 2 {
 		h.received[pk.PacketID] = true
 	}
+	h.checkDelay(pk)
 	m := &h.messages[n]
 	if !pk.Retain {
 		m.copies++
@@ -381,8 +404,8 @@ func (h *orderHistory) finish() {
 		}
 	}
 	for n, m := range h.messages {
-		lostWithConnection := m.qos == 0 && n <= h.interrupted
-		if m.expected && m.copies == 0 && !lostWithConnection {
+		mayBeLost := m.qos == 0 && n <= max(h.interrupted, h.overflowed)
+		if m.expected && m.copies == 0 && !mayBeLost {
 			h.fail("message %d did not arrive", n)
 		}
 		if m.qos == 2 && m.copies > 1 {
