@@ -94,7 +94,7 @@ var scalarMetrics = []scalarMetric{
 	gauge("inflight_messages", "QoS 1 and 2 messages sent but not yet acknowledged.", func(s *mqtt.Stats) int64 { return s.Inflight }),
 	gauge("queued_messages", "Messages in session queues.", func(s *mqtt.Stats) int64 { return s.Queued }),
 	gauge("queued_bytes", "Size of the messages in session queues.", func(s *mqtt.Stats) int64 { return s.QueuedBytes }),
-	gauge("held_bytes", "Memory usage counted against the memory budget, or 0 if no budget is set.", func(s *mqtt.Stats) int64 { return s.HeldBytes }),
+	gauge("held_bytes", "Memory usage counted against the memory budget.", func(s *mqtt.Stats) int64 { return s.HeldBytes }),
 	counter("deliveries_matched_total", "Deliveries started. A delivery is one message for one subscriber.", func(s *mqtt.Stats) int64 { return s.Deliveries.Matched }),
 	gauge("deliveries_restored", "Deliveries restored from a previous run. This is an estimate until they are read from the store.", func(s *mqtt.Stats) int64 { return s.Deliveries.Restored }),
 	counter("deliveries_completed_total", "Deliveries that were acknowledged or, for QoS 0, written to the connection.", func(s *mqtt.Stats) int64 { return s.Deliveries.Completed }),

@@ -4,11 +4,14 @@ import "github.com/linnetmq/linnet/mqtt/internal/usage"
 
 // CountMemory charges bytes that a hook holds on behalf of clients, such as the state of a rule, against
 // Options.MemoryBudget. A negative number releases them. Call HasMemoryFor first.
-func (s *Server) CountMemory(bytes int64) { s.collectors.memory.Add(bytes) }
+func (s *Server) CountMemory(bytes int64) {
+	s.collectors.memory.Add(bytes)
+	s.memory.wake()
+}
 
 // HasMemoryFor reports whether Options.MemoryBudget has room for a hook to charge more bytes with
 // CountMemory. Hooks may use half of the budget, or three quarters together with retained messages, so that
-// they never lock clients out. Without a budget it always returns true.
+// they never lock clients out.
 func (s *Server) HasMemoryFor(bytes int64) bool { return s.hasMemoryFor(nil, bytes) }
 
 // CountMemory is [Server.CountMemory] for bytes that a hook holds on behalf of the tenant. Call only one of the two.
@@ -22,19 +25,14 @@ func (t *Tenant) HasMemoryFor(bytes int64) bool { return t.ns.server.hasMemoryFo
 
 func (s *Server) hasMemoryFor(t *Tenant, bytes int64) bool {
 	total, limit := s.collectors.memory.Load()+bytes, s.memory.limit()/2
-	return s.current.Load().MemoryBudget == 0 ||
-		total <= limit && s.memory.mayHold(t, bytes) && (!t.competes() || !usage.ExceedsShare(t.hookMemory.Load()+bytes, total, limit))
+	return total <= limit && s.memory.mayHold(t, bytes) && (!t.competes() || !usage.ExceedsShare(t.hookMemory.Load()+bytes, total, limit))
 }
 
 // ReserveMemory charges bytes that are needed briefly, such as those of a request body, against Options.MemoryBudget
 // and to a tenant, which may be nil. It fails if the server would then have to reject clients, or if the tenant would have
 // reserved more than half of the budget. After it has succeeded, call ReleaseMemory.
 func (s *Server) ReserveMemory(t *Tenant, bytes int64) (ok bool) {
-	budget := s.current.Load().MemoryBudget
-	if budget == 0 {
-		s.memory.reserve(t, bytes, 0) // there may be a budget by the time of ReleaseMemory
-		return true
-	}
+	budget := s.memory.limit()
 	limit := s.memory.tightAt() - 1
 	if s.tenants != nil && bytes <= budget/8 { // if this makes memory tight, a larger user is restricted
 		limit = budget

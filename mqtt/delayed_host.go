@@ -35,7 +35,7 @@ func newDelayedScheduler(s *Server) *delayed.Scheduler {
 			return delayed.Limits{
 				Messages: int64(limits.MaximumDelayedMessages), Bytes: limits.MaximumDelayedBytes,
 				MessagesPerPublisher: int64(limits.MaximumDelayedMessagesPerPublisher), BytesPerPublisher: limits.MaximumDelayedBytesPerPublisher,
-				MemoryBudget: s.current.Load().MemoryBudget,
+				MemoryBudget: s.memory.limit(),
 			}
 		},
 	})

@@ -114,6 +114,7 @@ func (s *session) pushDurable(d delivery) {
 	s.resetFullWarning()
 	s.notify(d, s.hooks().onPublishQueued)
 	s.scheduleExpiry(&d)
+	s.limitWait(&d)
 	hasMemory := s.server.stats.queuedBytes.Load() < maximumQueueMemory && s.memoryRoom() >= d.msg.size()
 	if s.backlog.push(d, (s.client != nil || s.groupQueue() != nil) && hasMemory) {
 		s.countQueued(1, d)
@@ -132,9 +133,7 @@ func (s *session) makeRoom(d *delivery, limits queueLimits) bool {
 	}
 	s.expireDurable(fits)
 	for !fits() && s.queue.qos0 > 0 {
-		if oldest := s.queue.takeQoS0(); !s.sendEarly(oldest) {
-			s.discardLocked(oldest, DropQueueFull)
-		}
+		s.evictQoS0(s.queue.takeQoS0())
 	}
 	if limits.policy == DropOldest {
 		return s.dropOldestFor(d, limits) && !s.ended

@@ -59,9 +59,6 @@ func (in *inbound) reserveSubscriptions(filters int) error {
 // everything in flight on it would be resent.
 func (in *inbound) reserve(n int) bool {
 	s := in.server
-	if s.current.Load().MemoryBudget == 0 {
-		return true
-	}
 	if in.reserved == 0 {
 		in.chargedTenant = in.client.tenant()
 	}

@@ -27,7 +27,7 @@ type awaitedQueue struct {
 func (s *session) requestDrain(r *router, d *delivery) {
 	mb := &s.server.memory
 	isUnstoredAndOnline := s.backlog == nil && s.client != nil
-	if !isUnstoredAndOnline || !mb.shortFor(s.tenant()) || !s.belongsToClient() {
+	if !isUnstoredAndOnline || !mb.shortFor(s.tenant()) || !s.belongsToClient() || s.borrows(d) {
 		return
 	}
 	deadline, _ := s.client.Value(drainDeadlineKey{}).(instant)
@@ -35,7 +35,7 @@ func (s *session) requestDrain(r *router, d *delivery) {
 		deadline = 0
 		s.client.SetValue(drainDeadlineKey{}, deadline)
 	}
-	isLarge := s.queue.bytes >= max(guaranteedBytes, mb.limit()/reserveShare)
+	isLarge := s.ownedBytes() >= max(guaranteedBytes, mb.limit()/reserveShare)
 	if isLarge || s.queueRoom() >= 2*d.msg.size()+guaranteedBytes/2 {
 		return
 	}

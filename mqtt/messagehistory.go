@@ -100,7 +100,7 @@ func (hs *messageHistories) init(s *Server) {
 		Flush: func() { _ = s.await(new(storeChanges), DurabilityOS) }, // a failed commit has finished too
 		Done:  s.done, ErrClosed: ErrServerClosed, ErrFull: ErrStoreFull, Log: s.log, AllowWarning: s.limitedWarnings.allows,
 		MaximumTopics: func() int { return s.current.Load().Capabilities.MaximumHistoryTopics },
-		MemoryBudget:  func() int64 { return s.current.Load().MemoryBudget },
+		MemoryBudget:  s.memory.limit,
 		CountUsage:    s.options.Tenants,
 	}, nil)
 	hs.configure(s.options.MessageHistories)

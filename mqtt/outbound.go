@@ -28,7 +28,7 @@ import (
 //
 // So a slow subscriber never blocks a publisher. Its buffer is limited by
 // Capabilities.MaximumClientWritesPending: above half of that, QoS 1 and 2 messages stay in the session's
-// queue, and above the limit QoS 0 messages are dropped.
+// queue, and above the limit QoS 0 messages do too (session_qos0.go).
 
 // outbound is the write buffer of one Network Connection. Any goroutine may append under mu. Only the
 // goroutine that set writing writes, without the lock. Bytes are sent in the order they were appended, except on a
@@ -241,7 +241,10 @@ func (c *Client) startWriter(l output, written int) {
 }
 
 func (c *Client) writeRest(l output, written int) {
-	o := &c.out
+	o, mb := &c.out, &c.server.memory
+	mb.writers.add(c)
+	defer mb.writers.remove(c)
+	mb.wake()
 	for {
 		if err := c.writeAll(l, written); err != nil {
 			c.writeFailed(err)

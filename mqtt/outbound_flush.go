@@ -46,6 +46,7 @@ func (r *router) flush() {
 	clear(r.touched)
 	r.touched = r.touched[:0]
 	r.server.stats.add(r.shard, &r.traffic)
+	r.server.memory.wake()
 	r.flushWatchTally()
 }
 

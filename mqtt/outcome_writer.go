@@ -54,8 +54,8 @@ func (w *outcomeWriter) uniqueTime(at time.Time) time.Time {
 
 // reserve charges the memory of an outcome, and returns false if there is too little.
 func (w *outcomeWriter) reserve(o *messageOutcome, isStored bool) bool {
-	used, budget := w.bytes.Load(), w.server.current.Load().MemoryBudget
-	if used >= maximumOutcomeBytes || (budget > 0 && used >= max(budget/4, 2*outcomeSpillBytes)) {
+	used, budget := w.bytes.Load(), w.server.memory.limit()
+	if used >= maximumOutcomeBytes || used >= max(budget/4, 2*outcomeSpillBytes) {
 		return false
 	}
 	o.size = outcomeOverhead

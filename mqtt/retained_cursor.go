@@ -32,6 +32,8 @@ type retainedCursor struct {
 
 	replaced *replacedValues // nil if it leaves out the values that are replaced before their turn
 
+	passAt instant // when the line passes it for a message that expires; 0 if none waits. See limitWait.
+
 	missedAfter uint64 // the session may have missed later QoS 0 messages; 0 if it has missed none
 
 	// After a failed commit; see retained_download.go.

@@ -31,13 +31,15 @@ func (s *session) isStaging() bool {
 }
 
 // hasRoomForRetained reports whether a cursor may add a QoS 1 or 2 message to the window.
-func (s *session) hasRoomForRetained(c *Client) bool {
+func (s *session) hasRoomForRetained(c *Client, cur *retainedCursor) bool {
 	if s.backlog == nil {
 		return s.windowHasRoom(c)
 	}
 	hasRoom := len(s.resend) < minimumLoaded && s.inflightBytes < maximumInflightBytes // for staging, while the client catches up
 	if len(s.resend) == 0 {
 		hasRoom = s.windowHasRoom(c)
+	} else if cur.passAt != 0 { // a message that expires could not pass the staged ones
+		hasRoom = hasRoom && s.outstanding+len(s.resend) < int(c.receiveMaximum)
 	}
 	return hasRoom && s.window.hasFree(packetIDFor(s.backlog.next))
 }

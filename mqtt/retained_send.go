@@ -31,7 +31,7 @@ func (s *session) sendRetained(c *Client, cur *retainedCursor, now instant) (sen
 	if s.collector != nil {
 		qos = max(1, qos)
 	}
-	if c.Ending() || (qos > 0 && !s.hasRoomForRetained(c)) { // the delivery check may have called HoldBack
+	if c.Ending() || (qos > 0 && !s.hasRoomForRetained(c, cur)) { // the delivery check may have called HoldBack
 		cur.next--
 		return false, false
 	}

@@ -214,7 +214,7 @@ func (pub *publication) deliver(rc *receiver) {
 		if pub.retain {
 			c.kept().confirmRetainedAfter(confirmDelivered)
 		}
-		rc.session.deliver(pub, delivery{msg: pub.asMessage(), subscriptionIDs: rc.subscriptionIDs, retain: retain, receivedAt: r.now})
+		pub.queueQoS0(rc, retain)
 		return
 	}
 	pub.dropFor(rc.session, DropNotConnected)
@@ -268,8 +268,7 @@ func (pub *publication) storeFirst(s *Server, qos byte) bool {
 	return pub.durability != DurabilityNone && (qos == 2 || s.repair.down.Load() || s.repair.wasFull.Load())
 }
 
-// sendQoS0 appends a QoS 0 message to a connection's outbound queue, or drops
-// it if the connection does not read fast enough.
+// sendQoS0 appends a QoS 0 message to a connection's outbound buffer, if that has room.
 func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 	if set := c.hooks(); set.wantsSent() || set.onPublishDropped != nil {
 		pub.sendQoS0Observed(c, rc, retain)
@@ -284,7 +283,7 @@ func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 	}
 	if o.pending > r.server.memory.pendingLimit() && !c.isExempt(o.pending) {
 		o.mu.Unlock()
-		pub.countDropped(DropSlowConnection, rc.session)
+		pub.overflowQoS0(rc, retain)
 		return
 	}
 	if pub.frame != nil && pub.frameOf == c.frameVersion && pub.frameIn == c.ns && !retain && len(rc.subscriptionIDs) == 0 &&
@@ -330,9 +329,13 @@ func (pub *publication) sendQoS0Observed(c *Client, rc *receiver, retain bool) {
 		pub.countDropped(DropNotAuthorized, rc.session)
 		return
 	}
-	if reason, dropped := c.wouldDrop(&out); dropped {
-		pub.countDropped(reason, rc.session)
-		c.notifyDropped(set, full.packet(), reason)
+	if c.refusesSize(&out) {
+		pub.countDropped(DropTooLarge, rc.session)
+		c.notifyDropped(set, full.packet(), DropTooLarge)
+		return
+	}
+	if c.isBufferFull() {
+		pub.overflowQoS0(rc, retain)
 		return
 	}
 	var err error
@@ -360,17 +363,10 @@ func (c *Client) notifyDropped(set *hookSet, pk *packets.Publish, reason DropRea
 	}
 }
 
-func (c *Client) wouldDrop(out *outgoing) (DropReason, bool) {
+func (c *Client) isBufferFull() bool {
 	c.out.mu.Lock()
-	pending := c.out.pending
-	c.out.mu.Unlock()
-	switch {
-	case pending > c.server.memory.pendingLimit() && !c.isExempt(pending):
-		return DropSlowConnection, true
-	case c.refusesSize(out):
-		return DropTooLarge, true
-	}
-	return 0, false
+	defer c.out.mu.Unlock()
+	return c.out.pending > c.server.memory.pendingLimit() && !c.isExempt(c.out.pending)
 }
 
 // deliverShared delivers the publication to one subscriber of a shared subscription.

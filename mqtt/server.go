@@ -175,7 +175,7 @@ func New(opts *Options) *Server {
 	s.outcomes.server = s
 	s.completer.server, s.repair.server = s, s
 	s.tenants, s.retained.usage = newTenants(s), usage.New(s.options.Tenants)
-	s.memory.server = s
+	s.memory.init(s)
 	s.histories.init(s)
 	s.delayedRecords = s.internalNotebook(delayedNotebook)
 	s.delayed = newDelayedScheduler(s)

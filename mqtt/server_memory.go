@@ -1,10 +1,11 @@
 package mqtt
 
 import (
-	"cmp"
+	"math"
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -19,7 +20,7 @@ type memoryBudget struct {
 	exhausted  atomic.Bool // the budget is exhausted for somebody, whose queues and buffers are limited
 	warnedFull atomic.Bool // the warning that all queues together are full has been logged
 
-	// These are set by each check; the limits are 0 without a budget. See session_memory.go.
+	// These are set by each check; before the first, there are no limits. See session_memory.go.
 	largeSession atomic.Int64 // the bytes from which a session is large
 	bufferLimit  atomic.Int64 // the most bytes for one outbound buffer
 	inBuffers    atomic.Int64 // the bytes in all outbound buffers
@@ -28,38 +29,56 @@ type memoryBudget struct {
 
 	largeInput atomic.Int64 // the read buffers of large packets that are being handled, or wait for the store
 
+	borrowed, borrowedBytes atomic.Int64 // the QoS 0 messages in the queues of clients; see session_qos0.go
+	writers                 blockedWriters
+
+	asleep atomic.Bool   // no check is due until wake is called
+	woken  chan struct{} // capacity 1
+
 	// restrictions specifies whom the flags apply to; nil means everybody. See tenant_memory.go.
 	restrictions  atomic.Pointer[memoryRestrictions]
 	crowdedChecks int // consecutive checks in which the largest tenant was not the only one restricted
 }
 
-// run compares memory use with the budget several times a second. Serve starts it, and it exits when
-// the server stops.
+func (mb *memoryBudget) init(s *Server) {
+	mb.server, mb.woken = s, make(chan struct{}, 1)
+	mb.bufferLimit.Store(math.MaxInt64)
+}
+
+// run compares memory use with the budget several times a second, except while the server is idle and uses little. Serve
+// starts it, and it exits when the server stops.
 func (mb *memoryBudget) run() {
 	s := mb.server
-	timer := time.NewTimer(memoryInterval)
-	defer timer.Stop()
-	for {
-		if s.current.Load().MemoryBudget == 0 {
-			mb.short.Store(false)
-			mb.tight.Store(false)
-			mb.overloaded.Store(false)
-			mb.discount.Store(0)
-			mb.exhausted.Store(false)
-			mb.largeSession.Store(0)
-			mb.bufferLimit.Store(0)
-			s.stats.held.Store(0)
-			s.awaitOptions(func(o *Options) bool { return o.MemoryBudget > 0 })
+	for pause := memoryInterval; clock.Sleep(s.done, pause); {
+		options, begin := s.current.Load(), s.clock.Now()
+		mb.asleep.Store(true) // before the check, which may miss what happens meanwhile
+		held := mb.check()
+		pause = pauseAfter(memoryInterval, time.Duration(s.clock.Now()-begin))
+		if held < mb.limit()/idleShare {
+			select {
+			case <-mb.woken:
+			case <-options.replaced:
+			case <-s.done:
+			}
 		}
-		select {
-		case <-s.done:
-			return
-		case <-timer.C:
-		}
-		begin := s.clock.Now()
-		mb.check()
-		took := time.Duration(s.clock.Now() - begin)
-		timer.Reset(pauseAfter(memoryInterval, took))
+	}
+}
+
+// wake is called when memory use may have grown.
+func (mb *memoryBudget) wake() {
+	if mb.asleep.Load() {
+		mb.wakeNow()
+	}
+}
+
+// wakeNow is separate so that wake is inlined.
+//
+//go:noinline
+func (mb *memoryBudget) wakeNow() {
+	mb.asleep.Store(false)
+	select {
+	case mb.woken <- struct{}{}:
+	default:
 	}
 }
 
@@ -70,33 +89,50 @@ func pauseAfter(least, took time.Duration) time.Duration { return max(least, 20*
 const (
 	memoryInterval = 100 * time.Millisecond
 	slowReading    = 10 * time.Millisecond
+	idleShare      = 16 // checks continue while one part in this many of the budget is used
 )
 
-// check sums the accounted memory and updates the pressure flags. It counts each message once per
-// receiver, outbound buffers, retained messages, memory charged by hooks, and large packets being handled.
-func (mb *memoryBudget) check() {
+// memoryUse is the accounted memory at one moment.
+type memoryUse struct {
+	writers                  []*Client // the connections with lasting output
+	inBuffers, largestBuffer int64
+	backlogs                 int64 // queues, windows and outbound buffers, with each message once per receiver
+	elsewhere                int64 // retained and delayed messages, history readers, and what hooks have charged
+	held                     int64 // those two, and the large packets that are being handled
+}
+
+func (mb *memoryBudget) measure() memoryUse {
 	s := mb.server
-	var inBuffers, largestBuffer int64
-	connections := s.connections()
-	for _, c := range connections {
+	u := memoryUse{writers: mb.writers.list(), elsewhere: mb.longLived() + s.delayed.Memory() + s.histories.Memory()}
+	for _, c := range u.writers {
 		pending := c.out.pendingHint.Load()
-		inBuffers, largestBuffer = inBuffers+pending, max(largestBuffer, pending)
+		u.inBuffers, u.largestBuffer = u.inBuffers+pending, max(u.largestBuffer, pending)
 	}
-	elsewhere := mb.longLived() + s.delayed.Memory() + s.histories.Memory()
-	backlogs := mb.inQueues() + inBuffers
-	held := backlogs + elsewhere + s.stats.reading.Load()
-	exhausted := held >= mb.limit()
+	if !s.hasChosenBudget() { // what was stored when there was more memory must not lock clients out
+		u.elsewhere = min(u.elsewhere, mb.limit()/2)
+	}
+	u.backlogs = mb.inQueues() + u.inBuffers
+	u.held = u.backlogs + u.elsewhere + s.stats.reading.Load()
+	return u
+}
+
+// check updates the pressure flags and the limits of sessions, and returns the accounted memory.
+func (mb *memoryBudget) check() (held int64) {
+	s, u := mb.server, mb.measure()
+	exhausted := u.held >= mb.limit()
 	if s.tenants == nil {
-		mb.discount.Store(min(backlogs, mb.limit()/2))
+		mb.discount.Store(min(u.backlogs, mb.limit()/2))
 	} else {
-		exhausted = mb.restrictLargest(held, connections) || exhausted
+		exhausted = mb.restrictLargest(u.held, u.writers) || exhausted
 	}
-	mb.inBuffers.Store(inBuffers)
-	mb.elsewhere.Store(elsewhere)
-	s.stats.held.Store(backlogs + elsewhere)
+	mb.inBuffers.Store(u.inBuffers)
+	mb.elsewhere.Store(u.elsewhere)
+	s.stats.held.Store(u.backlogs + u.elsewhere)
 	mb.exhausted.Store(exhausted)
-	mb.limitSessions(held, largestBuffer)
-	mb.setPressure(held, backlogs)
+	mb.limitSessions(u.held, u.largestBuffer)
+	mb.setPressure(u.held, u.backlogs)
+	mb.reclaimBorrowed(mb.limit() - u.held)
+	return u.held
 }
 
 // setPressure sets the flags for a nearly exhausted budget. Backlogs have their own limits, so they never lock clients out.
@@ -119,9 +155,8 @@ func (mb *memoryBudget) setPressure(held, backlogs int64) {
 // tightAt returns the usage at which the budget is nearly exhausted.
 func (mb *memoryBudget) tightAt() int64 { return mb.limit() / 8 * 7 }
 
-// limit returns the budget. Without one, it returns a limit that is never reached, since SetOptions can remove the budget
-// at any time.
-func (mb *memoryBudget) limit() int64 { return cmp.Or(mb.server.current.Load().MemoryBudget, 1<<56) }
+// limit returns the budget.
+func (mb *memoryBudget) limit() int64 { return mb.server.current.Load().memoryBudget }
 
 func (mb *memoryBudget) maximumPending() int {
 	return int(mb.server.current.Load().Capabilities.MaximumClientWritesPending)
@@ -137,10 +172,11 @@ const maximumQueueMemory = 256 << 20
 // mustSpill reports whether the queues together have reached maximumQueueMemory.
 func (mb *memoryBudget) mustSpill() bool { return mb.inQueues() >= maximumQueueMemory }
 
-// inQueues returns the bytes in all queues and in-flight windows, counting a message once per receiver.
+// inQueues returns the bytes in all queues and in-flight windows, counting a message once per receiver. It leaves out
+// the borrowed ones.
 func (mb *memoryBudget) inQueues() int64 {
 	s := mb.server
-	held := s.stats.queuedBytes.Load()
+	held := s.stats.queuedBytes.Load() - mb.borrowedBytes.Load()
 	for i := range s.stats.shards {
 		held += s.stats.shards[i].inflightBytes.Load()
 	}
@@ -166,10 +202,14 @@ func (mb *memoryBudget) atMaximumQueued() bool {
 }
 
 // allQueued returns the number of queued messages, excluding those of consumer groups, which have their own limits,
-// and those in member queues.
+// those in member queues, and those that borrow their room.
 func (mb *memoryBudget) allQueued() int64 {
 	s := mb.server
-	return s.stats.queued.Load() + s.stats.spilled.Load() - s.consumers.queued.Load() - s.inMemberQueues.Load()
+	n := s.stats.queued.Load() + s.stats.spilled.Load() - s.consumers.queued.Load() - s.inMemberQueues.Load()
+	if !s.countsQoS0() {
+		n -= mb.borrowed.Load()
+	}
+	return n
 }
 
 // errNoRoomRetained rejects a retained message that would exceed the memory budget.
@@ -177,9 +217,10 @@ var errNoRoomRetained = protocolErrorf(packets.ErrQuotaExceeded, "not enough mem
 
 // mayRetain reports whether the memory budget allows retaining m. Retained messages may use three quarters of
 // the budget, so that they alone cannot lock clients out, and may not grow while memory is tight. owner is as for mayHold.
+// The default budget leaves them out, since an MQTT 3.x publisher cannot learn that its message was not retained.
 func (mb *memoryBudget) mayRetain(m *Message, owner *Tenant) bool {
 	s := mb.server
-	if s.current.Load().MemoryBudget == 0 || len(m.Payload) == 0 {
+	if !s.hasChosenBudget() || len(m.Payload) == 0 {
 		return true
 	}
 	growth := m.size() - s.retained.sizeOf(m.Topic)
@@ -192,13 +233,10 @@ func (mb *memoryBudget) mayHold(t *Tenant, growth int64) bool {
 	return !mb.tightFor(t) && total <= limit && (!t.competes() || !usage.ExceedsShare(t.longLivedMemory()+growth, total, limit))
 }
 
-// pendingLimit returns the outbound buffer size above which QoS 0 messages to a connection are dropped, unless
+// pendingLimit returns the outbound buffer size above which QoS 0 messages to a connection are queued, unless
 // isExempt.
 func (mb *memoryBudget) pendingLimit() int {
-	if limit := mb.bufferLimit.Load(); limit > 0 {
-		return int(min(int64(mb.maximumPending()), limit))
-	}
-	return mb.maximumPending()
+	return int(min(int64(mb.maximumPending()), mb.bufferLimit.Load()))
 }
 
 // throttle delays a reader while memory is short for its tenant or for the operators, whose queues every tenant can
@@ -212,5 +250,8 @@ func (mb *memoryBudget) throttle(t *Tenant) {
 
 // longLived returns the memory that is not freed as clients read their messages.
 func (mb *memoryBudget) longLived() int64 {
+	if !mb.server.hasChosenBudget() {
+		return mb.server.collectors.memory.Load()
+	}
 	return mb.server.retained.bytes.Load() + mb.server.collectors.memory.Load()
 }

@@ -91,8 +91,9 @@ type Options struct {
 	WillRestartDelay time.Duration
 
 	// MemoryBudget limits the total bytes in all queues, in-flight windows and outbound buffers, in retained
-	// messages, and in incoming packets over 64 KiB. 0 means no budget. A queued message counts once per
-	// receiver. Hooks add their own memory with Server.CountMemory.
+	// messages, and in incoming packets over 64 KiB. A queued message counts once per receiver. Hooks add their own
+	// memory with Server.CountMemory. The default is a quarter of AvailableMemory or of Go's memory limit (GOMEMLIMIT),
+	// whichever is less, and neither counts nor rejects retained messages. See also UnlimitedMemory.
 	//
 	// A large packet counts as its buffer plus its maximum decoded size; if that does not fit, its client is
 	// disconnected with 0x97. Retained messages beyond three quarters of the budget are rejected: MQTT 5.0
@@ -106,6 +107,9 @@ type Options struct {
 	// messages, backlogs of up to half of the budget do not count. With tenants they do, and the limits apply first
 	// to the tenants that use the most.
 	MemoryBudget int64
+	// AvailableMemory is the memory that the process may use, for the default of MemoryBudget. It defaults to the host's
+	// memory on Linux, and to 4 GiB elsewhere. In a container, set it or GOMEMLIMIT.
+	AvailableMemory int64
 
 	// ResponseInformation is sent to MQTT 5.0 clients that request it, as the basis for their response
 	// topics.
@@ -257,7 +261,7 @@ type Capabilities struct {
 	MaximumSubscriptionsPerClient int
 	// MaximumClientWritesPending limits the outbound buffer of a slow connection, in bytes; default 4 MiB.
 	// Above half the limit, QoS 1 and 2 and retained messages stay queued in its session. Above the limit,
-	// QoS 0 messages to it are dropped.
+	// QoS 0 messages to it are queued too.
 	MaximumClientWritesPending int32
 	// MaximumQueueMessages and MaximumQueueBytes limit the queue of a session that ends with its connection;
 	// by default, it may have any number of messages, and GuaranteedQueueBytes.
@@ -424,8 +428,8 @@ func (o *Options) validate() error {
 		return fmt.Errorf("options: SharedStrategy is %d; must be one of the ShareStrategy constants", o.SharedStrategy)
 	case o.ClientNetReadBufferSize < 512:
 		return fmt.Errorf("options: ClientNetReadBufferSize is %d; must be at least 512 bytes", o.ClientNetReadBufferSize)
-	case o.ArrivingPerAddress < 0:
-		return errors.New("options: ArrivingPerAddress must not be negative")
+	case o.ArrivingPerAddress < 0 || o.AvailableMemory < 0:
+		return errors.New("options: ArrivingPerAddress and AvailableMemory must not be negative")
 	case o.ConnectTimeout < 0 || o.RetryInterval < 0 || o.WillRestartDelay < 0:
 		return fmt.Errorf("options: ConnectTimeout, RetryInterval and WillRestartDelay must not be negative")
 	case c.MaximumMessageExpiryInterval < 0 || c.MaximumMessageExpiryInterval > math.MaxUint32:

@@ -6,6 +6,7 @@ import "slices"
 type liveOptions struct {
 	Options
 	busyThreshold queueLimits   // see Capabilities.busyThreshold
+	memoryBudget  int64         // see Options.EffectiveMemoryBudget
 	replaced      chan struct{} // closed when other options take effect
 }
 
@@ -40,7 +41,9 @@ func (s *Server) SetOptions(o *Options) error {
 // storeOptions puts options into effect. s.currentMu is held, unless the server is being created.
 func (s *Server) storeOptions(o Options) {
 	o.Hooks, o.Listeners = nil, nil
-	old := s.current.Swap(&liveOptions{Options: o, busyThreshold: o.Capabilities.busyThreshold(), replaced: make(chan struct{})})
+	old := s.current.Swap(&liveOptions{
+		Options: o, busyThreshold: o.Capabilities.busyThreshold(), memoryBudget: o.EffectiveMemoryBudget(), replaced: make(chan struct{}),
+	})
 	if old != nil {
 		close(old.replaced)
 	}

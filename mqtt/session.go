@@ -22,6 +22,7 @@ import (
 //	session_queue.go          the in-memory queue (for the stored one, see durable.go)
 //	session_limits.go         queue limits and flow control
 //	session_full.go           ending a session that is full
+//	session_qos0.go           QoS 0 messages in the queue
 //	session_line.go           the order of outgoing messages
 //	session_send.go           sending and resending
 //	session_window.go         the in-flight window

@@ -176,8 +176,12 @@ func (s *session) scheduleLocked() {
 	}
 }
 
-// Expire is the timer callback: the Will is due, or the session has expired.
+// Expire is the timer callback: the Will is due, the session has expired, or its line must pass a cursor.
 func (s *session) Expire(now instant) {
+	if s.online.Load() != nil {
+		s.server.spawn(s.sendWaiting)
+		return
+	}
 	s.mu.Lock()
 	if s.ended || s.client != nil || s.isAwaited() {
 		s.mu.Unlock()

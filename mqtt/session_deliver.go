@@ -142,7 +142,8 @@ func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
 	}
 	ok := s.queue.push(d, s.memoryQueueLimits(limits), s.server.clock.Now(), func(gone delivery, reason DropReason) {
 		switch {
-		case reason == DropQueueFull && s.sendEarly(gone):
+		case reason == DropQueueFull && gone.qos == 0:
+			s.evictQoS0(gone)
 		case gone.queued():
 			s.discardLocked(gone, reason)
 		default:
@@ -159,6 +160,7 @@ func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
 		s.resetFullWarning()
 		s.countQueued(1, d)
 		s.scheduleExpiry(&d)
+		s.limitWait(&d)
 		s.notify(d, s.hooks().onPublishQueued)
 	}
 	return full

@@ -70,6 +70,9 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	if s.backlog != nil && d.qos == 0 && !pub.isMove {
 		limits = s.withMemoryRoom(s.withoutStoreSpace(limits))
 	}
+	if s.borrows(d) && !pub.isMove {
+		limits = s.withRoomToBorrow(limits)
+	}
 	if !pub.withinQuota || d.qos == 0 { // an accepted message reaches all queues, even if the first ones use up the quota
 		limits = s.withTenantQuota(limits, pub.isMove)
 	}
@@ -174,7 +177,7 @@ func (s *session) fullFor(size int64, moves, withinQuota bool) bool {
 		return true
 	}
 	limits := s.withTenantQuota(s.limits(moves), withinQuota)
-	fits := func() bool { return limits.allow(s.queued()-s.queue.qos0, s.queuedBytes(), size) }
+	fits := func() bool { return limits.allow(s.queued()-s.queue.qos0, s.queuedBytes()-s.borrowedBytes(), size) }
 	if fits() {
 		return false
 	}
@@ -247,7 +250,7 @@ func (s *session) windowHasRoom(c *Client) bool {
 		return true
 	case n >= int(c.receiveMaximum):
 		return false
-	case s.server.memory.largeSession.Load() > 0 && s.windowLacksMemory():
+	case s.windowLacksMemory(c):
 		return false
 	case s.tenancy != nil && s.tenancy.tenant.queueRoom() < 0:
 		return false
@@ -264,7 +267,7 @@ func (s *session) windowHasRoom(c *Client) bool {
 }
 
 // hasRoom reports whether the outbound buffer is at most half full, and so accepts messages that could stay
-// queued. The other half is reserved for QoS 0 messages, which cannot. If it returns false, the session is
+// queued. The other half is reserved for QoS 0 messages, which pass the queue. If it returns false, the session is
 // resumed when the buffer has drained.
 func (c *Client) hasRoom() bool {
 	return c.hasRoomWithin(int(c.server.current.Load().Capabilities.MaximumClientWritesPending) / 2)
@@ -330,11 +333,11 @@ func (s *session) limitReached() (key string, limit int64) {
 	case max(messages, bytes) < 1 && (s.server.memory.atMaximumQueued() || s.tenant().exceedsQueueShare()):
 		return "queues.total_maximum_messages", s.server.current.Load().Capabilities.MaximumQueuedMessages
 	case max(messages, bytes) < 1 && s.backlog == nil && s.outOfMemory():
-		return "limits.memory_budget", s.server.current.Load().MemoryBudget
+		return "limits.memory_budget", s.server.memory.limit()
 	case s.tenancy != nil && s.tenancy.tenant.queueRoom() < limits.bytes-s.queuedBytes() && messages < 1:
 		return "tenants.quota.queued_bytes", s.tenancy.tenant.limits().QueuedBytes
 	case messages < 1 && s.memoryRoom() < min(s.queue.bytes, limits.bytes-s.queuedBytes()):
-		return "limits.memory_budget", s.server.current.Load().MemoryBudget
+		return "limits.memory_budget", s.server.memory.limit()
 	case messages >= bytes:
 		return s.limitKey("maximum_messages"), int64(limits.messages)
 	}

@@ -13,7 +13,8 @@ import (
 //
 // Order gives way before a message is lost:
 //
-//   - The line passes a cursor while it is crowded, or while the cursor waits for the store.
+//   - The line passes a cursor while it is crowded, while the cursor waits for the store, or during a shutdown.
+//   - Once a waiting message has used half of its lifetime, the line passes the cursors ahead of it until no message waits.
 //   - A full queue sends its oldest QoS 0 message instead of dropping it.
 //
 // A cursor that has been passed sends no replaced values; see retained_replaced.go.
@@ -51,7 +52,7 @@ func (s *session) mayPass(c *Client, d *delivery) bool {
 		return s.lineIsEmpty() && s.hasRoom(c)
 	}
 	mustJoin := s.holdsQoS0() || (d.msg.Retain && s.holdsRetained())
-	return !mustJoin && c.hasRoom()
+	return !mustJoin && c.hasRoomFor(d)
 }
 
 // mayBypass is like mayPass for a QoS 0 message, but needs no lock. Its answer is false until earlier messages have
@@ -132,13 +133,46 @@ func (s *session) trimLine() {
 
 // blockingCursor returns the first cursor, or nil if there is none or the line may pass it.
 func (s *session) blockingCursor() *retainedCursor {
-	if len(s.cursors) == 0 || s.awaitsStore(s.cursors[0]) || s.isCrowded() {
+	if len(s.cursors) == 0 || s.awaitsStore(s.cursors[0]) || s.isOverdueBehind(s.cursors[0]) || s.isCrowded() {
 		return nil
 	}
 	return s.cursors[0]
 }
 
-// isCrowded reports whether the queue is half full, or a cursor could soon use a waiting delivery's packet identifier.
+// limitWait is called for a delivery that joins the line. If it expires, the cursors may hold it back for half of its lifetime.
+func (s *session) limitWait(d *delivery) {
+	if d.msg.expires == 0 || len(s.cursors) == 0 {
+		return
+	}
+	now := s.server.clock.Now()
+	at := max(1, now+(d.msg.expires-now)/2)
+	for _, cur := range slices.Backward(s.cursors) {
+		if cur.passAt != 0 && cur.passAt <= at { // and so it is for the earlier ones
+			break
+		}
+		cur.passAt = at
+	}
+}
+
+// isOverdueBehind reports whether a delivery has waited as long as limitWait allows. Until then, it keeps the session's
+// timer set, since nothing else may happen in time. The session is online.
+func (s *session) isOverdueBehind(first *retainedCursor) bool {
+	switch {
+	case first.passAt == 0:
+	case !s.hasQueued():
+		for i := 0; i < len(s.cursors) && s.cursors[i].passAt != 0; i++ {
+			s.cursors[i].passAt = 0
+		}
+	case s.server.clock.Now() >= first.passAt:
+		return true
+	default:
+		s.server.deadlines.Set(&s.deadline, first.passAt)
+	}
+	return false
+}
+
+// isCrowded reports whether waiting deliveries are in danger: the queue has used half of the room that any limit leaves it,
+// a cursor could soon use one of their packet identifiers, or the server is stopping.
 func (s *session) isCrowded() bool {
 	if !s.hasQueued() {
 		return false
@@ -147,7 +181,10 @@ func (s *session) isCrowded() bool {
 		return true
 	}
 	limits := s.withTenantQuota(s.limits(false), false)
-	return s.queued() >= limits.messages/2 || s.queuedBytes() >= limits.bytes/2
+	if total := s.server.current.Load().Capabilities.MaximumQueuedMessages; total > 0 && s.groupQueue() == nil {
+		limits.messages = int(min(int64(limits.messages), int64(s.queued())+total-s.server.memory.allQueued()))
+	}
+	return s.queued() >= limits.messages/2 || s.queuedBytes() >= limits.bytes/2 || (s.backlog == nil && s.server.isStopping())
 }
 
 // endOfLine is behind all deliveries.
@@ -224,19 +261,6 @@ func (s *session) giveWay(c *Client) {
 			return
 		}
 	}
-}
-
-// sendEarly sends a QoS 0 delivery for which the queue has no room, and reports whether it did. The caller flushes.
-func (s *session) sendEarly(d delivery) bool {
-	c := s.online.Load()
-	if d.qos > 0 || c == nil || !c.hasRoomWithin(s.server.memory.pendingLimit()) {
-		return false
-	}
-	if d.queued() {
-		s.countQueued(-1, d)
-	}
-	s.cursors.releaseReplaced()
-	return s.sendLocked(c, d, nil)
 }
 
 // dropHeldQoS0 drops the QoS 0 messages that were waiting in the line when the connection ended, since the later ones will be

@@ -53,7 +53,7 @@ func (s *session) memoryRoom() int64 {
 	if large == 0 {
 		return unlimitedRoom
 	}
-	own := s.queue.bytes + s.sentBytes()
+	own := s.ownedBytes() + s.sentBytes()
 	if s.backlog != nil {
 		own += s.backlog.loaded.bytes
 	}
@@ -81,7 +81,7 @@ func (s *session) queueRoom() int64 {
 	if s.client == nil && s.groupQueue() == nil {
 		return s.memoryRoom()
 	}
-	return max(s.memoryRoom(), guaranteedBytes-s.queue.bytes)
+	return max(s.memoryRoom(), guaranteedBytes-s.ownedBytes())
 }
 
 // withMemoryRoom lowers the limits for a message that would be queued in memory only. s.mu is held.
@@ -93,15 +93,20 @@ func (s *session) withMemoryRoom(limits queueLimits) queueLimits {
 // needsSlowerPublisher reports whether d uses up scarce memory. Throttling its publisher lets a slow subscriber catch up
 // without a loss. A stopped one soon has no room, and then throttles nobody. s.mu is held.
 func (s *session) needsSlowerPublisher(d *delivery, limits queueLimits) bool {
-	hasUnstoredBacklog := s.backlog == nil && s.queue.bytes >= guaranteedBytes/4
+	hasUnstoredBacklog := s.backlog == nil && !s.borrows(d) && s.ownedBytes() >= guaranteedBytes/4
 	return hasUnstoredBacklog && s.server.memory.shortFor(s.tenant()) && limits.allow(s.queue.len, s.queue.bytes, d.msg.size())
 }
 
-// windowLacksMemory reports whether a window with messages in flight must stop growing. s.mu is held.
-func (s *session) windowLacksMemory() bool {
+// windowLacksMemory reports whether a window with messages in flight on c must stop growing. s.mu is held.
+func (s *session) windowLacksMemory(c *Client) bool {
+	return s.inflightBytes+c.out.pendingHint.Load() >= guaranteedBytes && s.largeWindowLacksMemory()
+}
+
+// largeWindowLacksMemory is separate so that windowLacksMemory is inlined.
+func (s *session) largeWindowLacksMemory() bool {
 	const copies = 3 // the next message in the window and in the buffer, and the one that an empty queue always accepts
-	sent := s.sentBytes()
-	return sent >= guaranteedBytes && s.memoryRoom() < copies*sent/int64(s.outstanding)
+	room := s.memoryRoom()
+	return room != unlimitedRoom && room < copies*s.sentBytes()/int64(s.outstanding)
 }
 
 // mustSpill reports whether the session should load as little of its backlog as it can. s.mu is held.

@@ -8,14 +8,15 @@ import "math"
 // It is a ring buffer addressed by increasing positions. Removing a delivery from the middle leaves a hole,
 // so that making room in a full queue needs no scan.
 type queue struct {
-	ring     []delivery // indexed by position modulo its length, a power of two
-	first    uint64     // position of the oldest delivery
-	next     uint64     // position of the next delivery
-	qos0From uint64     // there is no QoS 0 delivery before this position
-	bytes    int64
-	len      int // number of deliveries, not counting holes
-	qos0     int // how many of them are QoS 0
-	expiries *expiries
+	ring      []delivery // indexed by position modulo its length, a power of two
+	first     uint64     // position of the oldest delivery
+	next      uint64     // position of the next delivery
+	qos0From  uint64     // there is no QoS 0 delivery before this position
+	bytes     int64
+	qos0Bytes int64 // the part of bytes that is QoS 0
+	len       int   // number of deliveries, not counting holes
+	qos0      int   // how many of them are QoS 0
+	expiries  *expiries
 }
 
 // noMessageLimit is queueLimits.messages for a queue that is limited only by its size.
@@ -71,6 +72,7 @@ func (q *queue) append(d delivery) {
 	q.bytes += d.msg.size()
 	if d.qos == 0 {
 		q.qos0++
+		q.qos0Bytes += d.msg.size()
 	}
 }
 
@@ -125,6 +127,7 @@ func (q *queue) take(pos uint64) delivery {
 	q.bytes -= d.msg.size()
 	if d.qos == 0 {
 		q.qos0--
+		q.qos0Bytes -= d.msg.size()
 	}
 	for q.first < q.next && q.at(q.first).msg == nil {
 		q.first++

@@ -146,7 +146,7 @@ func (s *session) resendReleases(c *Client) {
 // sendQueued sends the oldest message of the in-memory queue, which has one, and reports whether the caller should try the next.
 func (s *session) sendQueued(c *Client) bool {
 	next := s.queue.peek()
-	if !c.hasRoom() {
+	if !c.hasRoomFor(next) {
 		return false
 	}
 	if reason, isStale := s.checkStale(next, nil); isStale { // dropDenied has applied s.check to the queue

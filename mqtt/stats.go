@@ -41,7 +41,7 @@ type Stats struct {
 	// QueuedBytes is the size of those in memory.
 	Queued      int64 `json:"queued"`
 	QueuedBytes int64 `json:"queued_bytes"`
-	// HeldBytes is the memory counted against Options.MemoryBudget at the last check; 0 without a budget.
+	// HeldBytes is the memory counted against Server.MemoryBudget. Queued QoS 0 messages are left out: they give way to all else.
 	HeldBytes       int64 `json:"held_bytes"`
 	Subscriptions   int64 `json:"subscriptions"`
 	PacketsReceived int64 `json:"packets_received"`
@@ -303,7 +303,7 @@ func (c *counters) fill(st *Stats) {
 	st.ClientsMaximum = c.maximum.Load()
 	st.ClientsTotal = st.ClientsConnected + st.ClientsDisconnected
 	st.InflightDropped = c.inflightDropped.Load()
-	st.Queued, st.QueuedBytes, st.HeldBytes = c.queued.Load()+c.spilled.Load(), c.queuedBytes.Load(), c.held.Load()+c.reading.Load()
+	st.Queued, st.QueuedBytes = c.queued.Load()+c.spilled.Load(), c.queuedBytes.Load()
 	st.Subscriptions = c.subscriptions.Load()
 	st.Panics = c.panics.Load()
 	st.WritesBatched, st.WritesSkipped = c.writesBatched.Load(), c.writesSkipped.Load()
@@ -368,7 +368,7 @@ func (s *Server) Stats() *Stats {
 	st := &Stats{Version: s.options.Version, Started: s.started, Time: now, Uptime: now.Sub(s.started)}
 	s.stats.fill(st)
 	st.Retained, st.RetainedBytes = int64(s.retained.count()), s.retained.bytes.Load()
-	st.MemoryAlloc = heapInUse()
+	st.HeldBytes, st.MemoryAlloc = s.memory.measure().held, heapInUse()
 	st.Threads = int64(runtime.NumGoroutine())
 	s.mu.Lock()
 	defer s.mu.Unlock()

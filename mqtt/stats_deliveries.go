@@ -78,6 +78,10 @@ func (s *session) countQueued(n int64, d delivery) {
 	st := &s.server.stats
 	st.queued.Add(n)
 	st.queuedBytes.Add(n * d.msg.size())
+	if s.borrows(&d) {
+		s.server.memory.borrowed.Add(n)
+		s.server.memory.borrowedBytes.Add(n * d.msg.size())
+	}
 	if d.qos == 0 && n > 0 {
 		s.qos0Waits.Store(true)
 	}
@@ -118,7 +122,7 @@ type DropReason byte
 const (
 	// DropQueueFull: the session's queue had no room.
 	DropQueueFull DropReason = iota
-	// DropSlowConnection: a QoS 0 message for a connection that does not read fast enough.
+	// DropSlowConnection: a QoS 0 message for a client that does not read fast enough, and whose queue has no room either.
 	DropSlowConnection
 	// DropExpired: its Message Expiry Interval had passed.
 	DropExpired

@@ -73,6 +73,7 @@ func (mb *memoryBudget) reserve(t *Tenant, bytes, limit int64) bool {
 	if t != nil {
 		t.reservedMemory.Add(bytes)
 	}
+	defer mb.wake()
 	stats := &mb.server.stats
 	total, r := stats.held.Load()-mb.discount.Load()+stats.reading.Add(bytes), mb.restrictions.Load()
 	return total <= limit || !r.includes(t) && total <= r.ceiling
@@ -159,7 +160,7 @@ func (t *Tenant) heldMemory() int64 {
 	}
 	for _, sess := range t.listedSessions() {
 		sess.mu.Lock()
-		if held += sess.queue.bytes + sess.inflightBytes; sess.backlog != nil {
+		if held += sess.ownedBytes() + sess.inflightBytes; sess.backlog != nil {
 			held += sess.backlog.loaded.bytes
 		}
 		sess.mu.Unlock()
@@ -168,6 +169,9 @@ func (t *Tenant) heldMemory() int64 {
 }
 
 func (t *Tenant) longLivedMemory() int64 {
+	if !t.ns.server.hasChosenBudget() {
+		return t.hookMemory.Load()
+	}
 	return t.ns.server.retained.usageOf(t.name) + t.hookMemory.Load()
 }
 

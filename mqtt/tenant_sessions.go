@@ -38,7 +38,7 @@ func (s *session) updateTenancy() {
 	own := s.tenancy
 	var connections, subscriptions, queuedBytes int64
 	if !s.ended {
-		subscriptions, queuedBytes = max(own.reserved, int64(s.subscriptions.len())), s.queuedBytes()+s.inflightBytes
+		subscriptions, queuedBytes = max(own.reserved, int64(s.subscriptions.len())), s.queuedBytes()-s.bytesOutsideQuota()+s.inflightBytes
 	}
 	if s.client != nil {
 		connections = 1
@@ -51,7 +51,7 @@ func (s *session) updateTenancy() {
 	if queuedBytes != own.queuedBytes {
 		own.tenant.queuedBytes.Add(queuedBytes - own.queuedBytes)
 		own.queuedBytes = queuedBytes
-		if queued := min(int64(s.queued()), queuedBytes); queued != own.queued { // 0 once the session has ended
+		if queued := min(int64(s.queuedWithinQuota()), queuedBytes); queued != own.queued { // 0 once the session has ended
 			own.tenant.queued.Add(queued - own.queued)
 			own.queued = queued
 		}

@@ -110,7 +110,7 @@ func (b *requestBody) reserve() {
 		return
 	}
 	b.refusal = &httpError{http.StatusServiceUnavailable, fmt.Sprintf("the memory budget has no room for this request, which needs about %d bytes; retry later, or send smaller requests", needed)}
-	if needed > b.server.Options().MemoryBudget/2 {
+	if needed > b.server.MemoryBudget()/2 {
 		b.refusal = &httpError{http.StatusRequestEntityTooLarge, fmt.Sprintf("this request needs about %d bytes of memory, which is too much for the memory budget; send smaller requests", needed)}
 	}
 }

@@ -60,7 +60,9 @@ func (api *statsAPI) register(a huma.API) {
 		id: "getStats", method: http.MethodGet, path: "/stats", scope: apitypes.ScopeInspect, tag: "stats", summary: "Get the current statistics",
 	}, func(context.Context, *struct{}) (*body[apitypes.Stats], error) {
 		v := viewStats(api.server.Stats())
-		v.BudgetBytes = api.server.Options().MemoryBudget
+		if budget := api.server.MemoryBudget(); budget < mqtt.UnlimitedMemory {
+			v.BudgetBytes = budget
+		}
 		return respond(v), nil
 	})
 	register(a, operation{

@@ -342,7 +342,9 @@ func (d *diagnosis) checkQueue(info *mqtt.SessionInfo, qos byte) {
 			info.Queued+info.Inflight)
 		return
 	case info.Connected && qos == 0 && info.PendingBytes > limit:
-		d.addFinding("connection", false, "%d bytes are pending on the connection; QoS 0 messages are dropped above %d bytes", info.PendingBytes, limit)
+		d.queued = true
+		d.addFinding("connection", true, "%d bytes are pending on the connection; QoS 0 messages are queued above %d bytes, and the oldest are dropped when the queue is full",
+			info.PendingBytes, limit)
 		return
 	case info.Connected && qos == 0:
 		return // QoS 0 bypasses the queue

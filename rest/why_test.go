@@ -178,10 +178,10 @@ func TestWhyAmongManySubscribers(t *testing.T) {
 	}
 }
 
-// A client that does not read gets nothing of QoS 0, and the rest later.
+// A client that does not read gets its messages later, except for the oldest of QoS 0.
 func TestWhyOfASlowConnection(t *testing.T) {
 	t.Parallel()
-	a := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClientWritesPending: 64 << 10}}))
+	a := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClientWritesPending: 64 << 10, MaximumQueueBytes: 64 << 10}}))
 	deaf := mqtttest.Dial(t, a.server, mqtttest.Connect("deaf"))
 	deaf.Subscribe("t", 1)
 	lost := func() int64 { return a.server.Stats().Dropped["slow_connection"] }
@@ -194,7 +194,7 @@ func TestWhyOfASlowConnection(t *testing.T) {
 	}
 	wrong := func() (answers []string) {
 		for query, says := range map[string][2]string{
-			"qos=0": {"not_delivered", "QoS 0 messages are dropped"},
+			"qos=0": {"queued", "QoS 0 messages are queued"},
 			"qos=1": {"queued", "the message stays queued until"},
 		} {
 			got := want[apitypes.Why](a, 200, "GET", "/api/v1/why?client_id=deaf&topic=t&"+query, "")

@@ -43,8 +43,8 @@ type Stats struct {
 	Inflight    int64 `json:"inflight"`
 	Queued      int64 `json:"queued"`
 	QueuedBytes int64 `json:"queued_bytes"`
-	HeldBytes   int64 `json:"held_bytes" doc:"Memory usage counted against the memory budget. 0 if no budget is set."`
-	BudgetBytes int64 `json:"memory_budget_bytes" doc:"The memory budget. 0 means no budget."`
+	HeldBytes   int64 `json:"held_bytes" doc:"Memory usage counted against the memory budget."`
+	BudgetBytes int64 `json:"memory_budget_bytes" doc:"The memory budget. 0 if limits.memory_budget is none."`
 	MemoryBytes int64 `json:"memory_bytes"`
 	Goroutines  int64 `json:"goroutines"`
 	Panics      int64 `json:"panics"`

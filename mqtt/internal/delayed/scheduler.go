@@ -186,7 +186,7 @@ func (s *Scheduler) checkLimitsLocked(e *entry, tight bool) error {
 	switch {
 	case s.stats.Messages >= limits.Messages || s.stats.Bytes+e.size > limits.Bytes:
 		return quotaErrorf("delayed message limit reached (%d messages, %d bytes)", limits.Messages, limits.Bytes)
-	case limits.MemoryBudget > 0 && (memory > limits.MemoryBudget/2 || tight): // they alone must not lock clients out
+	case memory > limits.MemoryBudget/2 || tight: // they alone must not lock clients out
 		return quotaErrorf("the memory budget does not allow another delayed message")
 	case e.owner.tenant != "" && s.exceedsShareLocked(e, memory) && s.cfg.SeveralTenants():
 		return quotaErrorf("the server is near its limit for delayed messages, and the rest is reserved for smaller tenants")

@@ -20,7 +20,7 @@ func newSet(t *testing.T, b bucket.Bucket, config Config) *Set {
 	config.Name, config.Filters, config.MaximumBytes = "h", []string{"#"}, cmp.Or(config.MaximumBytes, 1<<20)
 	hs := New(Options{
 		Bucket: b, Clock: clock.New(nil), Flush: func() {}, Log: slog.New(slog.DiscardHandler),
-		AllowWarning: func() bool { return true }, MaximumTopics: func() int { return 2 }, MemoryBudget: func() int64 { return 0 },
+		AllowWarning: func() bool { return true }, MaximumTopics: func() int { return 2 }, MemoryBudget: func() int64 { return 1 << 30 },
 	}, []Config{config})
 	if err := hs.Load(); err != nil {
 		t.Fatal(err)

@@ -215,7 +215,7 @@ func (m *tailMemory) grow(topic string) error {
 	size, budget := int64(len(topic)+tailOverhead), m.owner.opts.MemoryBudget()
 	own, all := m.bytes.Add(size), m.owner.tailBytes.Add(size)
 	switch {
-	case budget == 0 || all <= budget/2:
+	case all <= budget/2:
 		return nil
 	case own > budget/2:
 		return fmt.Errorf("%w: the request needs more than half of the memory budget; use a narrower filter", ErrTooManyTopics)

@@ -33,7 +33,7 @@ type Options struct {
 
 	// MaximumTopics limits the topics for which one reader finds the last messages.
 	MaximumTopics func() int
-	// MemoryBudget is the server's budget, of which readers may use half; 0 means no limit.
+	// MemoryBudget is the server's budget, of which readers may use half.
 	MemoryBudget func() int64
 	// CountUsage enables Set.Usage.
 	CountUsage bool

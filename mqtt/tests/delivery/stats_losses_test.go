@@ -17,7 +17,7 @@ func TestLossesAreAttributedToClients(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		o := testkit.QuietOptions()
-		o.Capabilities = mqtt.Capabilities{MaximumClientWritesPending: 64 << 10, MaximumDurableQueueMessages: 2, MaximumPayloadSize: 32 << 10}
+		o.Capabilities = mqtt.Capabilities{MaximumClientWritesPending: 64 << 10, MaximumQueueMessages: 1, MaximumDurableQueueMessages: 2, MaximumPayloadSize: 32 << 10}
 		s := mqtttest.NewServerWith(t, o, testkit.FnACL(func(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
 			if topic == "secret" {
 				return mqtt.Deny, nil
@@ -25,7 +25,7 @@ func TestLossesAreAttributedToClients(t *testing.T) {
 			return mqtt.Allow, nil
 		}))
 		testkit.Offline(t, s, testkit.Durable("away"), "t", 1)
-		slow := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "slow"))
+		slow := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, "slow"), 1))
 		slow.Subscribe("t", 0)
 		small := testkit.CleanConnect(packets.V5, "small")
 		small.Properties.MaximumPacketSize = 100
@@ -63,8 +63,8 @@ func TestLossesAreAttributedToClients(t *testing.T) {
 		slow.Close()
 		pub.Close()
 		synctest.Wait()
-		if n := s.Stats().LostByDeletedClients; n != slowLost+3 {
-			t.Errorf("%d messages were lost by deleted clients, want %d", n, slowLost+3)
+		if n := s.Stats().LostByDeletedClients; n != slowLost+4 { // with the one that was queued
+			t.Errorf("%d messages were lost by deleted clients, want %d", n, slowLost+4)
 		}
 		if problem := lossesWithoutOwner(s.Server); problem != "" {
 			t.Error(problem)

@@ -163,3 +163,62 @@ func BenchmarkStoredDownload(b *testing.B) {
 		})
 	}
 }
+
+// The subscriber would not finish its download before any of these limits dropped the command.
+func TestLinePassesADownloadBeforeADrop(t *testing.T) {
+	t.Parallel()
+	const size = 100 << 10
+	for name, tt := range map[string]struct {
+		options  mqtt.Options
+		commands int
+		wait     time.Duration
+	}{
+		"age":                  {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueAge: time.Minute}}, 1, 31 * time.Second},
+		"limit for all queues": {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueuedMessages: 10}}, 5, 0},
+		"memory budget":        {mqtt.Options{MemoryBudget: 10 * size}, 6, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				tt.options.SysTopicResendInterval = -1
+				s := testkit.NewDisk().ServeIf(t, tt.options.MemoryBudget == 0, &tt.options)
+				retainMany(t, s, 10, 1)
+				d := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "d"), 1))
+				d.Subscribe("t/#", 1)
+				first := mqtttest.Expect[*packets.Publish](d)
+				testkit.Advance(time.Second)
+				for range tt.commands {
+					testkit.Publish(t, s, "t/command", string(make([]byte, size)), 1, false)
+				}
+				testkit.Advance(tt.wait)
+				d.Send(&packets.Puback{PacketID: first.PacketID})
+				if pk := d.Message(); pk.Topic != "t/command" {
+					t.Errorf("got %s", pk.Topic)
+				}
+			})
+		})
+	}
+}
+
+// A clean session's queue ends with the server.
+func TestLinePassesADownloadAtShutdown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := mqtttest.NewServerWith(t, testkit.QuietOptions())
+		retainMany(t, s, 10, 1)
+		d := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, "d"), 1))
+		d.Subscribe("t/#", 1)
+		first := mqtttest.Expect[*packets.Publish](d)
+		testkit.Publish(t, s, "t/command", "open", 1, false)
+		stopped := make(chan error)
+		go func() { stopped <- s.Shutdown(t.Context()) }()
+		synctest.Wait()
+		d.Send(&packets.Puback{PacketID: first.PacketID})
+		if pk := d.Message(); pk.Topic != "t/command" {
+			t.Errorf("got %s", pk.Topic)
+		}
+		d.Close()
+		if err := <-stopped; err != nil {
+			t.Error(err)
+		}
+	})
+}

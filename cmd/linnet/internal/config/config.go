@@ -216,7 +216,7 @@ type Limits struct {
 	MaximumClients             int64 // 0: none
 	MaximumSubscriptions       int   // per client
 	MaximumHistoryTopics       int
-	MemoryBudget               int64 // bytes, 0: none
+	MemoryBudget               int64 // bytes, 0: auto
 	ConnectTimeout             time.Duration
 	MaximumConnectPacketSize   uint32
 	MaximumClientWritesPending int32

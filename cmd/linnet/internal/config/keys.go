@@ -331,15 +331,16 @@ func (l *Limits) keys() Keys {
 				"runs. Larger requests are refused.",
 		},
 		{
-			"memory_budget", or(Size(&l.MemoryBudget, 0, 1<<20, math.MaxInt64), &l.MemoryBudget, "none").defaulting("none"),
-			"Total memory for the queues and buffers of all clients. Near the limit, publishers are throttled. At the limit, queues in memory stop growing.",
+			"memory_budget", l.memoryBudget(),
+			"Total memory for the queues and buffers of all clients. Near the limit, publishers are throttled. At the limit, queues in memory stop growing. " +
+				"auto is a quarter of the memory of the host, the container or GOMEMLIMIT, whichever is least, and does not limit retained messages.",
 		},
 		{"connect_timeout", Duration(&l.ConnectTimeout, 10*time.Second, time.Millisecond, time.Hour, 1), "Time allowed for a new connection to send its complete " +
 			"CONNECT packet. Time spent queued for authentication is not included."},
 		{"maximum_connect_packet_size", Size(&l.MaximumConnectPacketSize, 64<<10, 16, MaxPacketSize), "Maximum packet size before a client is authenticated."},
 		{
 			"maximum_client_writes_pending", Size(&l.MaximumClientWritesPending, 4<<20, 1<<10, math.MaxInt32),
-			"Maximum number of bytes buffered for a slow connection. Above half of this limit, QoS 1 and 2 messages stay in the queue. Above the limit, QoS 0 messages are dropped.",
+			"Maximum number of bytes buffered for a slow connection. Above half of this limit, QoS 1 and 2 messages stay in the queue. Above the limit, QoS 0 messages join it too.",
 		},
 		{"connections_per_user", noneOr(&l.ConnectionsPerUser), "Maximum number of concurrent connections per username. Additional connections " +
 			"are refused with reason code 0x97 (return code 3 in MQTT 3.x)."},

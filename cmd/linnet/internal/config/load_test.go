@@ -39,7 +39,7 @@ func TestMistakesInFiles(t *testing.T) {
 		{"not a boolean", "capabilities: {retain_available: maybe}", []string{`f:1:34: capabilities.retain_available: "maybe" is not valid; use true or false`}},
 		{"a duration without unit", "shutdown_timeout: 10", []string{`f:1:19: shutdown_timeout: "10" is not valid; use a duration from 0s to 1d, such as 10s, 5m or 1h30m`}},
 		{"a fraction of a second", "sys: {interval: 1500ms}", []string{`f:1:17: sys.interval: "1500ms" is not valid; use a duration from 1s to 1d, such as 10s, 5m or 1h30m, in whole seconds, or off`}},
-		{"a size without sense", "limits: {memory_budget: much}", []string{`f:1:25: limits.memory_budget: "much" is not valid; use a size of at least 1MiB, such as 512MiB or 2GiB, or none`}},
+		{"a size without sense", "limits: {memory_budget: much}", []string{`f:1:25: limits.memory_budget: "much" is not valid; use a size of at least 1MiB, such as 512MiB or 2GiB, or auto, or none`}},
 		{"no value", "data_dir:\n", []string{"f:1:10: data_dir: the value is missing; use a path, or remove the setting"}},
 		{"a list instead of a value", "data_dir: [a]", []string{"f:1:11: data_dir: found a list, expected a path"}},
 		{"a mapping instead of a value", "data_dir: {a: b}", []string{"f:1:11: data_dir: found a mapping, expected a path"}},

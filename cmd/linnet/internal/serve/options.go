@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/footprint"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -40,6 +41,7 @@ func ServerOptions(cfg *config.Config, log *slog.Logger) *mqtt.Options {
 		ArrivingPerAddress:       pendingPerAddress(l),
 		MaximumConnectPacketSize: l.MaximumConnectPacketSize,
 		MemoryBudget:             l.MemoryBudget,
+		AvailableMemory:          footprint.Available(),
 		RetryInterval:            cfg.Sessions.RetryInterval,
 		WillRestartDelay:         cfg.Sessions.WillRestartDelay,
 		SharedStrategy:           strategies[cfg.Sessions.SharedStrategy],

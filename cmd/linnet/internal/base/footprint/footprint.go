@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // Allowance is the memory that the process can expect to have, in bytes. It is a guide for sizing, and not enforced.
@@ -19,10 +21,23 @@ const (
 )
 
 // Allowed returns the allowance under Go's memory limit, the machine's memory and limits.memory_budget, which is 0 if
-// there is none.
-func Allowed(budget int64) Allowance {
-	installed, _ := memlimit.FromSystem() // 0 if it is unknown
-	return allowed(debug.SetMemoryLimit(-1), int64(installed), budget)
+// it is not set.
+func Allowed(budget int64) Allowance { return allowed(debug.SetMemoryLimit(-1), Available(), budget) }
+
+// Available returns the memory of the machine or, if that is less, the limit of the container or service. It returns 0 if
+// both are unknown.
+func Available() int64 {
+	size, _ := memlimit.FromSystem() // 0 if it is unknown
+	if limit, err := memlimit.FromCgroup(); err == nil && (size == 0 || limit < size) {
+		size = limit
+	}
+	return int64(size)
+}
+
+// Budget returns the memory budget that is in effect for a value of limits.memory_budget.
+func Budget(configured int64) int64 {
+	o := mqtt.Options{MemoryBudget: configured, AvailableMemory: Available()}
+	return o.EffectiveMemoryBudget()
 }
 
 func allowed(limit, installed, budget int64) Allowance {

@@ -992,8 +992,10 @@ limits:
   # 2147483647.
   maximum_history_topics: 250000
   # Total memory for the queues and buffers of all clients. Near the limit, publishers are throttled. At the
-  # limit, queues in memory stop growing. Allowed: a size of at least 1MiB, such as 512MiB or 2GiB, or none.
-  memory_budget: none
+  # limit, queues in memory stop growing. auto is a quarter of the memory of the host, the container or
+  # GOMEMLIMIT, whichever is least, and does not limit retained messages. Allowed: a size of at least 1MiB,
+  # such as 512MiB or 2GiB, or auto, or none.
+  memory_budget: auto
   # Time allowed for a new connection to send its complete CONNECT packet. Time spent queued for
   # authentication is not included. Allowed: a duration from 1ms to 1h, such as 10s, 5m or 1h30m.
   connect_timeout: 10s
@@ -1001,7 +1003,7 @@ limits:
   # 64KiB or 1MiB.
   maximum_connect_packet_size: 64KiB
   # Maximum number of bytes buffered for a slow connection. Above half of this limit, QoS 1 and 2 messages
-  # stay in the queue. Above the limit, QoS 0 messages are dropped. Allowed: a size from 1KiB to 2147483647B,
+  # stay in the queue. Above the limit, QoS 0 messages join it too. Allowed: a size from 1KiB to 2147483647B,
   # such as 64KiB or 1MiB.
   maximum_client_writes_pending: 4MiB
   # Maximum number of concurrent connections per username. Additional connections are refused with reason code
@@ -1141,14 +1143,18 @@ sessions:
 # Limits on the messages queued for slow or offline clients.
 queues:
   # Maximum number of messages queued for a non-durable session, which ends when its client disconnects.
-  # Allowed: an integer from 1 to 2147483647.
-  maximum_messages: 1000
-  # Maximum total size of the queued messages. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
-  maximum_bytes: 64MiB
-  # Maximum number of messages queued for a durable session. Allowed: an integer from 1 to 2147483647.
-  durable_maximum_messages: 100000
-  # Maximum total size of the queued messages. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
-  durable_maximum_bytes: 256MiB
+  # Allowed: an integer from 1 to 2147483647, or none.
+  maximum_messages: none
+  # Maximum total size of those messages. auto: 64MiB. Allowed: a size of at least 1KiB, such as 64KiB or
+  # 1MiB, or auto.
+  maximum_bytes: auto
+  # Maximum number of messages queued for a durable session. Allowed: an integer from 1 to 2147483647, or
+  # none.
+  durable_maximum_messages: none
+  # Maximum total size of those messages. auto: the queue is full when it is larger than both 64MiB and the
+  # space that is left in the store. With Redis or without a store: 256MiB. Allowed: a size of at least 1KiB,
+  # such as 64KiB or 1MiB, or auto.
+  durable_maximum_bytes: auto
   # Maximum time that a QoS 1 or 2 message stays queued for a durable session. Expired messages are dropped
   # when the queue is read or needs space. The Message Expiry Interval sent to MQTT 5.0 subscribers never
   # exceeds this value. Allowed: a duration from 1s to 49710d6h28m15s, such as 10s, 5m or 1h30m, in whole
@@ -1158,11 +1164,12 @@ queues:
   # that is not empty. The total size is limited by limits.memory_budget and store.maximum_bytes. Allowed: an
   # integer from 1 to 9223372036854775807, or none.
   total_maximum_messages: none
-  # Action when a queue is full and contains no QoS 0 message to drop. drop_newest: drop the new message.
-  # drop_oldest: drop the oldest message. disconnect: disconnect the subscriber. reject_publish: refuse the
-  # message before it is delivered to any subscriber. Allowed: drop_newest, drop_oldest, disconnect or
-  # reject_publish.
-  policy: drop_newest
+  # Action when a queue is full and contains no QoS 0 message to drop. auto: drop_newest at a limit that you
+  # have set; at any other, the session ends, and a durable one first delivers its queue. drop_newest: drop
+  # the new message. drop_oldest: drop the oldest message. disconnect: disconnect the subscriber.
+  # reject_publish: refuse the message before it is delivered to any subscriber. Allowed: auto, drop_newest,
+  # drop_oldest, disconnect or reject_publish.
+  policy: auto
   # Queue QoS 0 messages for offline durable sessions.
   qos0_messages: false
 
@@ -1223,10 +1230,11 @@ backups:
   # Age of the last good backup at which an alarm is raised. auto is twice the interval, or no alarm without a
   # schedule. Allowed: a duration from 1s to 730d, such as 10s, 5m or 1h30m, in whole seconds, or auto.
   maximum_age: auto
-  # Include API keys and bans in backups.
+  # Include API keys and bans in backups of only the store.
   include_keys_and_bans: false
-  # Make each scheduled backup an archive of the whole broker, including its configuration and secrets.
-  archive: false
+  # Make each scheduled backup an archive of the whole broker, including its configuration and secrets. If
+  # false, it has only the store.
+  archive: true
   # Let all API keys and accounts with the admin scope download archives, and thus all secrets.
   admins_download_archives: false
 

@@ -13,8 +13,8 @@ import (
 // Memory warns before the memory budget is spent.
 func Memory(s *mqtt.Server) Source {
 	return func() []apitypes.Alarm {
-		budget, held := s.Options().MemoryBudget, s.Stats().HeldBytes
-		if budget <= 0 || held < budget/5*4 {
+		budget, held := s.MemoryBudget(), s.Stats().HeldBytes
+		if held < budget/5*4 {
 			return nil
 		}
 		return []apitypes.Alarm{{

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/footprint"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/internal/edge"
@@ -29,7 +30,7 @@ type uplinks struct {
 
 	node         leaderFinder
 	check        listenerCheck
-	memoryBudget int64         // for all links; 0 if there is none
+	memoryBudget int64         // limits.memory_budget, for all links
 	overBudget   atomic.Uint64 // clients that were disconnected for it
 
 	mu        sync.Mutex
@@ -41,9 +42,6 @@ type uplinks struct {
 	refusedAt time.Time      // when that was logged
 }
 
-// defaultCopyBudget limits the copies of unanswered packets on a node without a memory budget.
-const defaultCopyBudget = 256 << 20
-
 // startUplinks keeps links open until the dialer's context ends. The caller must then call wait.
 func startUplinks(dialer *relay, node leaderFinder, memoryBudget int64) *uplinks {
 	pollers, err := edge.NewPollers()
@@ -53,7 +51,7 @@ func startUplinks(dialer *relay, node leaderFinder, memoryBudget int64) *uplinks
 	u := &uplinks{dialer: dialer, pollers: pollers, node: node, memoryBudget: memoryBudget, changed: make(chan struct{})}
 	u.keeper = edge.NewKeeper(edge.KeeperOptions{
 		Link: u.await, Timeout: relayTimeout, Isolated: func() bool { return !node.ReachesQuorum() }, Leased: node.SeesLease,
-		MemoryBudget: cmp.Or(memoryBudget/4, defaultCopyBudget), Log: dialer.log,
+		MemoryBudget: footprint.Budget(memoryBudget) / 4, Log: dialer.log,
 	})
 	u.wg.Go(u.run)
 	u.wg.Go(func() { u.keeper.Run(dialer.ctx) })
@@ -119,7 +117,7 @@ func (u *uplinks) use(node string, first net.Conn) {
 // linkOptions returns the options for one of several links, which are in use until ctx ends.
 func (u *uplinks) linkOptions(ctx context.Context, links int) edge.UplinkOptions {
 	return edge.UplinkOptions{
-		Timing: edge.DefaultTiming, Pollers: u.pollers, MatchPassword: matchPassword, MemoryBudget: u.memoryBudget / int64(links),
+		Timing: edge.DefaultTiming, Pollers: u.pollers, MatchPassword: matchPassword, MemoryBudget: footprint.Budget(u.memoryBudget) / int64(links),
 		Keeper: u.keeper, Check: u.check.refusal, Leaving: func() bool { return u.draining.Load() || u.check.unready() != nil },
 		OnSettings: func(settings string) {
 			u.updateCheck(func(c *listenerCheck) {

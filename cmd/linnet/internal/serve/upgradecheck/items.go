@@ -15,6 +15,7 @@ var items = slices.Concat(
 	generalItems,
 	sessionItems,
 	outsideItems,
+	memoryItems,
 )
 
 var generalItems = []item{

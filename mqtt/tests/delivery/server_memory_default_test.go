@@ -1,0 +1,71 @@
+package delivery
+
+import (
+	"fmt"
+	"runtime/debug"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+func TestDefaultBudgetIsAQuarterOfTheMemory(t *testing.T) { // not parallel: it sets Go's memory limit
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(8 << 30))
+	for want, o := range map[int64]mqtt.Options{
+		16 << 20: {AvailableMemory: 64 << 20},
+		2 << 30:  {AvailableMemory: 64 << 30},
+		5 << 30:  {AvailableMemory: 64 << 20, MemoryBudget: 5 << 30},
+	} {
+		if got := mqtttest.NewServerWith(t, &o).MemoryBudget(); got != want {
+			t.Errorf("the budget is %d, want %d", got, want)
+		}
+	}
+	if got := mqtttest.NewServer(t).MemoryBudget(); got < 16<<20 || got > 2<<30 {
+		t.Errorf("the budget on this host is %d", got)
+	}
+}
+
+// Neither retained messages, nor what a hook has restored, are a reason to refuse anything.
+func TestDefaultBudgetCostsNoRetainedMessage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const budget, count = 1 << 20, 100
+		s := mqtttest.NewServerWith(t, &mqtt.Options{AvailableMemory: 4 * budget, SysTopicResendInterval: -1})
+		s.CountMemory(2 * budget)
+		camera := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V311, "camera"))
+		for i := range count {
+			camera.Publish(fmt.Sprint("image/", i), strings.Repeat("x", 80<<10), 1, true)
+			testkit.Advance(50 * time.Millisecond)
+		}
+		if st := s.Stats(); st.Retained != count || st.MessagesDropped != 0 {
+			t.Fatalf("%d messages are retained; dropped: %v", st.Retained, st.Dropped)
+		}
+		expectServed(t, s)
+	})
+}
+
+// The server has been idle, and so has not been checking its memory.
+func TestDefaultBudgetLimitsStoppedSubscribers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const budget, subscribers = 8 << 20, 64 // none is large by itself
+		s := mqtttest.NewServerWith(t, &mqtt.Options{AvailableMemory: 4 * budget, SysTopicResendInterval: -1})
+		for i := range subscribers {
+			mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, fmt.Sprint(i)), 1)).Subscribe("t", 1)
+		}
+		testkit.Advance(time.Hour)
+		for range 30 {
+			testkit.Publish(t, s, "t", strings.Repeat("x", 8<<10), 1, false)
+			testkit.Advance(100 * time.Millisecond)
+			if held := s.Stats().HeldBytes; held > budget/8*9 {
+				t.Fatalf("%d%% of the budget is held", held*100/budget)
+			}
+		}
+		expectServed(t, s)
+	})
+}
