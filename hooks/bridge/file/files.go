@@ -178,6 +178,7 @@ func (f *files) create(name string) (*os.File, error) {
 		if err != nil {
 			return nil, err
 		}
+		_ = file.Chmod(filePermission) // whatever the umask is; some file systems have no modes
 		f.named[name] = append(f.named[name], full)
 		_ = wholefile.SyncDirWith(f.root.Open, ".") // a failing disk is reported when the file is synced
 		return file, nil
@@ -187,7 +188,7 @@ func (f *files) create(name string) (*os.File, error) {
 // prune removes the oldest files of a name if there are too many.
 func (f *files) prune(name string) {
 	all := f.named[name]
-	for len(all) > f.options.MaximumFiles {
+	for f.options.MaximumFiles > 0 && len(all) > f.options.MaximumFiles {
 		if err := f.root.Remove(all[0]); err == nil {
 			f.removed.Add(1)
 			f.options.Logger.Info("removed oldest bridge output file", "file", all[0], "maximum_files", f.options.MaximumFiles)

@@ -1,6 +1,6 @@
 // Package file is a bridge target that writes messages to files in one directory, as one line of JSON each. A
-// message is acknowledged when its line has been synced to disk. Files are rotated by size and age, and old
-// ones are removed. Unlike in package logfile, each file has its start time in its name from the outset, so
+// message is acknowledged when its line has been synced to disk. Files are rotated by size and age.
+// Unlike in package logfile, each file has its start time in its name from the outset, so
 // that a name chosen by a client cannot impersonate another file.
 package file
 
@@ -31,7 +31,7 @@ type Options struct {
 	// at which it is rotated; 0 means a day.
 	MaximumSize int64
 	MaximumAge  time.Duration
-	// MaximumFiles is how many files are kept per name; 0 means 30.
+	// MaximumFiles is how many files are kept per name; 0 keeps all.
 	MaximumFiles int
 	// MaximumNames limits the number of distinct names, since clients may control them; 0 means 1000. A
 	// message that would add another name is rejected.
@@ -44,7 +44,6 @@ type Options struct {
 const (
 	defaultSize  = 100 << 20
 	defaultAge   = 24 * time.Hour
-	defaultFiles = 30
 	defaultNames = 1000
 )
 
@@ -62,7 +61,6 @@ func (o *Options) withDefaults() (Options, error) {
 	out.Logger = cmp.Or(out.Logger, slog.New(slog.DiscardHandler))
 	out.MaximumSize = cmp.Or(out.MaximumSize, defaultSize)
 	out.MaximumAge = cmp.Or(out.MaximumAge, defaultAge)
-	out.MaximumFiles = cmp.Or(out.MaximumFiles, defaultFiles)
 	out.MaximumNames = cmp.Or(out.MaximumNames, defaultNames)
 	return out, nil
 }

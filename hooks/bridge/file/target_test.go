@@ -2,6 +2,7 @@ package file_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -291,5 +292,22 @@ func TestNameThatFails(t *testing.T) {
 	refused := bridgetest.Load{Devices: 2, Messages: 2000}.AmongRefused(t, target, "", func(pk *packets.Publish) { pk.Topic = "odd" })
 	if !strings.Contains(refused[0].Reason, "is a directory") {
 		t.Errorf("the reason is %q", refused[0].Reason)
+	}
+}
+
+func TestNoFileIsDeletedByDefault(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for day := 1; day <= 31; day++ {
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("x-202001%02d-000000.000.jsonl", day)), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	target, _ := open(t, file.Options{Directory: dir, Name: "x"})
+	if err := send(t, target, from("pump", "1")); err != nil {
+		t.Fatal(err)
+	}
+	if have := contents(t, dir); len(have) != 32 {
+		t.Errorf("%d files are left, want 32", len(have))
 	}
 }
