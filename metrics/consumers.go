@@ -28,7 +28,7 @@ var consumerMetrics = []consumerMetric{
 	},
 	{
 		describeConsumer("maximum_bytes", "Size limit of a consumer group's queue."), prometheus.GaugeValue,
-		func(g *mqtt.ConsumerGroupInfo) int64 { return g.Options.MaximumBytes },
+		func(g *mqtt.ConsumerGroupInfo) int64 { return g.MaximumBytes },
 	},
 	{
 		describeConsumer("oldest_seconds", "Age of the oldest message in a consumer group's queue, or 0 if it is empty."), prometheus.GaugeValue,

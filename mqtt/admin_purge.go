@@ -49,11 +49,11 @@ type PurgeOptions struct {
 	// Filter is a topic filter; "" selects all messages.
 	Filter string
 	// Sent also selects the QoS 1 messages that may have been sent, if their session is offline. A message stays if a
-	// rule, a bridge or a delay may still publish another copy of it.
+	// rule, a bridge or a delay may still publish another copy of it. Of a collector's messages, it selects all that are not in flight.
 	Sent bool
 }
 
-// PurgeQueue removes the messages of a client's session that match a topic filter ("" for all) and have not been sent. It
+// PurgeQueue removes the messages of a client or collector that match a topic filter ("" for all) and have not been sent. It
 // returns when that is on disk. The session keeps its subscriptions and its connection.
 //
 // A message counts as sent unless the server can rule that out. It cannot for a message that was published with DUP,
@@ -333,6 +333,9 @@ func (p *purge) removes(e *queueEntry) bool {
 	hasCopy, copyStays := p.findCopy(e.msg)
 	e.maybeSent = e.maybeSent || mayBeRepeated || hasCopy
 	canWithdraw := p.removesSent && e.qos < 2 && p.session.isOffline() && !mayBeRepeated && !copyStays
+	if !p.session.belongsToClient() { // it is always connected, so only what it has now is out of reach
+		canWithdraw = p.removesSent && !e.inFlight && e.state == unused
+	}
 	switch {
 	case e.maybeSent && !canWithdraw:
 		p.result.Sent++

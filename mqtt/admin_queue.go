@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
@@ -14,8 +15,8 @@ import (
 
 // QueuedMessage is a message that a session's client has not acknowledged.
 type QueuedMessage struct {
-	// Packet has the QoS of the delivery, and the remaining Message Expiry Interval, which is 0 if it has expired. Its
-	// payload must not be changed.
+	// Packet has the QoS of the delivery (for a collector, as published), and the remaining Message Expiry Interval, which
+	// is 0 if it has expired. Its payload must not be changed.
 	Packet *packets.Publish
 	// Publisher is the ClientID of the publisher.
 	Publisher string
@@ -35,12 +36,12 @@ type QueuePage struct {
 	Next string
 }
 
-var errInternalQueue = errors.New("mqtt: this is the queue of a bridge, rule or consumer group, not a client's session")
+var errInternalQueue = errors.New("mqtt: the queue of a consumer group cannot be listed or purged by topic")
 
 // A cursor is a sequence number of the backlog or the window, or memoryCursor plus one of the in-memory queue.
 const memoryCursor = 1 << 63
 
-// QueuedMessages returns a page of a client's queued and unacknowledged messages, oldest first, and changes nothing. The
+// QueuedMessages returns a page of a client's or collector's queued and unacknowledged messages, oldest first. The
 // QoS 0 messages of a stored session come last. after is the previous page's Next, or "". A page has at most limit
 // messages (default 100), and ends after about a megabyte. An unknown ClientID gives [ErrNoSession].
 func (s *Server) QueuedMessages(ctx context.Context, clientID, after string, limit int) (page QueuePage, err error) {
@@ -52,7 +53,7 @@ func (s *Server) QueuedMessages(ctx context.Context, clientID, after string, lim
 	if err != nil {
 		return page, err
 	}
-	l := queueListing{limit: cmp.Or(max(0, limit), 100), clock: s.clock}
+	l := queueListing{limit: cmp.Or(max(0, limit), 100), clock: s.clock, isCollected: !sess.belongsToClient() && !IsMemberQueue(clientID)}
 	if sess.backlog != nil && from < memoryCursor {
 		if err := l.addStored(ctx, sess, from); err != nil {
 			return page, fmt.Errorf("list the queue of %q: %w", clientID, err)
@@ -73,7 +74,7 @@ func (s *Server) clientSession(ctx context.Context, clientID string) (*session, 
 		return nil, ErrServerClosed
 	case sess == nil:
 		return nil, ErrNoSession
-	case !sess.belongsToClient() && !IsMemberQueue(clientID):
+	case strings.HasPrefix(clientID, ConsumerGroupPrefix):
 		return nil, errInternalQueue
 	default:
 		return sess, nil
@@ -86,6 +87,8 @@ type queueListing struct {
 	limit int
 	bytes int64
 	clock clock.Clock
+
+	isCollected bool // the messages begin with the metadata for a collector
 }
 
 // add appends an entry. If the page is full, it ends it at the entry's cursor and returns false.
@@ -99,9 +102,13 @@ func (l *queueListing) add(e queueEntry, cursor uint64) bool {
 	if at := e.arrivalTime(); at != 0 && e.queuedAt.IsZero() { // it is not in the store
 		e.queuedAt = l.clock.Wall(at)
 	}
-	l.page.Messages = append(l.page.Messages, QueuedMessage{
-		Packet: e.packet(l.clock.Now()), Publisher: e.msg.Origin, Sent: e.maybeSent, Shared: e.shared, QueuedAt: e.queuedAt,
-	})
+	m := QueuedMessage{Packet: e.packet(l.clock.Now()), Publisher: e.msg.Origin, Sent: e.maybeSent, Shared: e.shared, QueuedAt: e.queuedAt}
+	if l.isCollected {
+		if about, err := TakeCollected(m.Packet); err == nil {
+			m.Packet.QoS, m.Packet.Retain, m.Publisher = about.QoS, about.Retain, about.ClientID
+		}
+	}
+	l.page.Messages = append(l.page.Messages, m)
 	return true
 }
 

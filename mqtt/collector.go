@@ -29,7 +29,7 @@ import (
 //   - While its queue is empty, a collector can republish inside the publisher's commit instead of queuing
 //     the message (collector_republish.go).
 //
-// This file has the options and the life cycle.
+// This file has the options and the life cycle, and collector_limits.go decides when the queue is full.
 
 // CollectorPrefix is the prefix of collectors' ClientIDs. No client may connect with
 // such an ID.
@@ -56,13 +56,17 @@ type CollectorOptions struct {
 	ToBroker bool
 	// RetainedOnce keeps a new filter from delivering the retained messages that an earlier filter has delivered.
 	RetainedOnce bool
-	// MaximumMessages and MaximumBytes limit the queue; the defaults are 1,000,000 messages and 1 GiB.
+	// MaximumMessages and MaximumBytes limit the queue. By default, only its space does; see Capabilities.GuaranteedQueueBytes.
 	// Without a Store the queue is in memory.
 	MaximumMessages int
 	MaximumBytes    int64
-	// QueuePolicy specifies what happens at those limits: DropNewest, DropOldest, or RejectPublish, which
-	// rejects publishes while the queue is full.
+	// QueuePolicy specifies what a full queue does: DropNewest, DropOldest or RejectPublish. With a limit or with Outcomes,
+	// the default is DropNewest. Otherwise it is RejectPublish, and the queue takes no QoS 0 messages above half of its space.
+	// Messages that Choose or Skip would leave out are rejected too.
 	QueuePolicy QueuePolicy
+	// Ready, if not nil, reports whether Choose can decide. While it cannot, QoS 1 and 2 messages that match Filters are
+	// rejected. It must not block.
+	Ready func() bool
 	// TransientQoS0 means that messages published at QoS 0 are neither queued nor acknowledged. By default
 	// they are as safe as QoS 1 messages once the server has received them.
 	TransientQoS0 bool
@@ -111,8 +115,6 @@ func (o *CollectorOptions) Check() error {
 
 func (o CollectorOptions) withDefaults() (CollectorOptions, error) {
 	o.Filters, o.Observers = slices.Clone(o.Filters), slices.Clone(o.Observers)
-	setDefault(&o.MaximumMessages, 1_000_000)
-	setDefault(&o.MaximumBytes, 1<<30)
 	return o, o.Check()
 }
 
@@ -137,6 +139,9 @@ type collectorState struct {
 	latest   atomic.Pointer[Client] // the connection from the last call to Connect
 
 	groupQueue atomic.Pointer[groupQueue] // nil unless the session is the queue of a consumer group
+
+	deadLetterBytes             atomic.Int64 // see SetDeadLetterBytes
+	messageReserve, byteReserve reserve
 
 	subscribing sync.Mutex // held while subscriptions change; taken before all other locks
 

@@ -190,7 +190,7 @@ func (pub *publication) collectWithMetadata(to []receiver, about *Collected) int
 		}
 	}
 	if r.txn != nil && len(r.txn.refs) > 0 {
-		r.txn.enqueue(r.server, annotated.stored())
+		annotated.enqueue()
 	}
 	return len(to)
 }
@@ -239,21 +239,30 @@ func (c *Collector) annotateRetained(d *delivery) {
 	d.msg = &m
 }
 
-// Add queues a message from the program itself, such as an event, for this collector only, in order with its
+// Add queues a message from the program itself, such as the result of a timer, for this collector only, in order with its
 // other messages. It does not block; the message is stored shortly afterward. The topic need not be a valid
-// Topic Name.
+// Topic Name. A queue without limits takes it until it exceeds its space by a quarter.
 func (c *Collector) Add(pk *packets.Publish, about Collected) error {
 	p := c.server.newPublisher(c.server.inline)
 	defer p.finish()
-	return c.add(p, pk, about)
+	return c.add(p, pk, about, publication{mustQueue: true})
 }
 
-func (c *Collector) add(p *publisher, pk *packets.Publish, about Collected) error {
+// Offer is like Add, for a message that must not displace published ones. A queue without limits drops it as it would
+// drop a QoS 0 message.
+func (c *Collector) Offer(pk *packets.Publish, about Collected) error {
+	p := c.server.newPublisher(c.server.inline)
+	defer p.finish()
+	return c.add(p, pk, about, publication{})
+}
+
+// add queues a message as pub, which has only the flags that decide whether a full queue takes it.
+func (c *Collector) add(p *publisher, pk *packets.Publish, about Collected, pub publication) error {
 	sess := c.server.registry.find(c.clientID)
 	if sess == nil || c.isRemoved() {
 		return ErrNoSession
 	}
-	pub := publication{router: &p.router, qos: 1, durability: DurabilityNone, topic: strings.Clone(pk.Topic), payload: pk.Payload}
+	pub.router, pub.qos, pub.durability, pub.topic, pub.payload = &p.router, 1, DurabilityNone, strings.Clone(pk.Topic), pk.Payload
 	if !pk.Properties.Empty(packets.TypePublish) {
 		var err error
 		if pub.properties, err = appendForwarded(nil, pk.Properties); err != nil {

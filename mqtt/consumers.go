@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -91,10 +90,10 @@ type ConsumerGroupOptions struct {
 	// UpgradeQoS delivers the messages that were published at QoS 0 at QoS 1, so that they stay queued until a worker has
 	// acknowledged them. This departs from section 3.8.4 of MQTT 5.0.
 	UpgradeQoS bool
-	// MaximumBytes limits the queue; the default is 1 GiB. Without a Store the queue is in memory.
+	// MaximumBytes and QueuePolicy are as in CollectorOptions. By default, only its space limits the queue, and publishers
+	// are rejected while it is full.
 	MaximumBytes int64
-	// QueuePolicy specifies what happens at that limit: DropNewest, DropOldest or RejectPublish.
-	QueuePolicy QueuePolicy
+	QueuePolicy  QueuePolicy
 	// MaximumAge is how long a message may stay queued; by default there is no limit.
 	MaximumAge time.Duration
 	// AckTimeout is how long one message may be a worker's oldest unacknowledged one. The worker is then disconnected.
@@ -139,14 +138,13 @@ func (o *ConsumerGroupOptions) Check(name string) error {
 }
 
 func (o ConsumerGroupOptions) withDefaults() *ConsumerGroupOptions {
-	setDefault(&o.MaximumBytes, 1<<30)
 	setDefault(&o.AckTimeout, 30*time.Second)
 	setDefault(&o.MaximumAttempts, 5)
 	return &o
 }
 
 func (o *ConsumerGroupOptions) forCollector() CollectorOptions {
-	return CollectorOptions{MaximumMessages: math.MaxInt32, MaximumBytes: o.MaximumBytes, QueuePolicy: o.QueuePolicy}
+	return CollectorOptions{MaximumBytes: o.MaximumBytes, QueuePolicy: o.QueuePolicy}
 }
 
 // ConsumerGroup is a shared subscription with its own queue, which keeps messages until a worker has acknowledged

@@ -82,7 +82,7 @@ func (q *groupQueue) endPass() {
 
 func (q *groupQueue) schedulerOptions() dispatch.Options {
 	o := q.options.Load()
-	options := dispatch.Options{MaximumBytes: min(o.MaximumBytes/2, q.server.memory.limit()/4)}
+	options := dispatch.Options{MaximumBytes: min(q.maximumBytes()/2, q.server.memory.limit()/4)}
 	if o.DeadLetter != nil {
 		options.MaximumAttempts, options.DeadLetterBlocking = o.MaximumAttempts, o.DeadLetterBlocking
 	}

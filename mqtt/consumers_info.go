@@ -17,6 +17,8 @@ type ConsumerGroupInfo struct {
 	// message that was assigned at QoS 2 belongs to its worker's session instead.
 	Messages int
 	Bytes    int64
+	// MaximumBytes is the size at which the queue is full: that of Options, or else its current space.
+	MaximumBytes int64
 	// OldestAge is the age of the oldest of those messages, in whole seconds.
 	OldestAge time.Duration
 	// Denied is the number of messages at the front of the queue that no connected worker is allowed to receive.
@@ -76,6 +78,7 @@ func (g *ConsumerGroup) Info() ConsumerGroupInfo {
 	}
 	now := g.server.clock.Now()
 	info.Messages, info.Bytes, info.OldestAge = q.lag(now)
+	info.MaximumBytes = q.maximumBytes()
 	info.Denied = int(q.denied.Load())
 	info.QoS0AtRisk = !info.Options.UpgradeQoS && info.Messages > 0 && q.hasQoS0(now-instant(info.OldestAge))
 	if summary := q.failing.Load(); summary != nil {

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -10,8 +11,6 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
-	"github.com/linnetmq/linnet/mqtt/internal/usage"
-	"github.com/linnetmq/linnet/packets"
 )
 
 // groupQueue is the queue of a consumer group: a session, and the messages that were taken from it for workers and are
@@ -30,8 +29,7 @@ type groupQueue struct {
 	// session.mu guards these. session.inflightBytes is the size of the held messages.
 	oldest, newest *heldMessage
 	held           int
-	counted        int              // its part of consumerGroups.queued
-	reserveUsed    map[string]int64 // by tenant ID; see checkReserve
+	counted        int // its part of consumerGroups.queued
 
 	dispatcher
 
@@ -277,6 +275,11 @@ func (pub *publication) deliverUnlimited(to *session, d delivery) {
 
 var noLimits = queueLimits{messages: math.MaxInt, bytes: math.MaxInt64}
 
+// maximumBytes returns the size at which the queue is full.
+func (q *groupQueue) maximumBytes() int64 {
+	return cmp.Or(q.options.Load().MaximumBytes, q.server.queueSpace().limit())
+}
+
 // limits returns the limits for adding a message to the session. Server-wide ones apply only if it is in memory. s.mu is held.
 func (q *groupQueue) limits(moves bool) queueLimits {
 	s := q.session
@@ -303,76 +306,14 @@ func (rt *route) hasConsumerGroup(f func(*groupQueue) bool) bool {
 
 // admitGroups rejects a publication for which a consumer group with the policy RejectPublish has no room.
 func (rt *route) admitGroups(pub *publication) error {
-	size := pub.size()
 	for i := range rt.receivers {
-		q := rt.receivers[i].group.declaredQueue()
-		if q == nil || q.options.Load().QueuePolicy != RejectPublish {
-			continue
-		}
-		if id := q.competitor(&Message{Topic: pub.topic, Origin: pub.originID, properties: pub.properties}); id != "" && q.refusesTenant(id, size) {
-			if t := q.server.tenants.ofTopic(pub.topic); t == nil || !t.exempts(pub.from, pub.topic) {
-				return &tenantLimitError{errReceiverFull()}
+		if q := rt.receivers[i].group.declaredQueue(); q != nil {
+			if err := q.session.admitDeclared(pub); err != nil {
+				return err
 			}
-		}
-		if q.session.refuses(size, pub.withinQuota) {
-			return errReceiverFull()
 		}
 	}
 	return nil
-}
-
-// The last tenth of an operator's queue is a reserve. A tenant's messages may use it only while they have
-// used less of it than is left, so the busiest tenant is refused first, and none can fill the queue. The count begins
-// again whenever the reserve is free, so it needs neither the stored messages nor their removals.
-
-// competitor returns the ID of a message's tenant if it must leave room in the queue for other tenants, or "".
-func (q *groupQueue) competitor(m *Message) string {
-	ts := q.server.tenants
-	if ts == nil || !ts.several.Load() || q.session.tenant() != nil {
-		return ""
-	}
-	return ts.chargedID(m.Topic, m.Origin, func() []packets.UserProperty {
-		properties, _ := m.Properties()
-		return properties.User
-	})
-}
-
-func (q *groupQueue) refusesTenant(id string, size int64) bool {
-	s := q.session
-	s.mu.Lock()
-	defer s.unlock()
-	_, exceeds := q.checkReserve(id, size)
-	if exceeds {
-		s.warnFull()
-	}
-	return exceeds
-}
-
-// checkReserve reports whether a message needs the reserve, and whether it exceeds its tenant's share. s.mu is held.
-func (q *groupQueue) checkReserve(id string, size int64) (needs, exceeds bool) {
-	s := q.session
-	total, limit := s.queuedBytes()+s.inflightBytes, s.ownLimits().bytes
-	if !usage.IsShort(total, limit) {
-		q.reserveUsed = nil
-	}
-	return usage.IsShort(total+size, limit), total > 0 && usage.ExceedsShare(q.reserveUsed[id]+size, total+size, limit)
-}
-
-// chargeReserve counts an arriving message against its tenant's share, or returns limits that leave it no room. s.mu is held.
-func (q *groupQueue) chargeReserve(m *Message, limits queueLimits) queueLimits {
-	id := q.competitor(m)
-	if id == "" || limits.policy == DropOldest {
-		return limits
-	}
-	switch needs, exceeds := q.checkReserve(id, m.size()); {
-	case exceeds && !limits.admitted:
-		limits.bytes = min(limits.bytes, q.session.queuedBytes())
-	case needs && q.reserveUsed == nil:
-		q.reserveUsed = map[string]int64{id: m.size()}
-	case needs:
-		q.reserveUsed[id] += m.size()
-	}
-	return limits
 }
 
 // queueInMemory returns the oldest part of the session's queue of QoS 1 and 2 messages. s.mu is held.

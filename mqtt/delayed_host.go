@@ -11,7 +11,7 @@ import (
 
 // These errors postpone a due message. A client's message would be rejected instead, and the client would retry.
 var (
-	errDueNeedsRoom  = errors.New("a subscriber's queue is full and its policy is reject_publish")
+	errDueNeedsRoom  = errors.New("a queue or history is full and refuses publishers")
 	errDueNeedsStore = errors.New("the message must be persisted, but the store is full")
 )
 

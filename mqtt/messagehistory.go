@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 // Message histories are stored and read by package internal/history, which has the overview. The core's part is:
 //
 //	messagehistory.go          options, and appending in the publisher's commit
+//	messagehistory_space.go    what a history without a size limit accepts
 //	messagehistory_query.go    reading and deleting from Go
 //	messagehistory_replay.go   subscriptions that get old messages, then live ones
 
@@ -34,12 +36,21 @@ type MessageHistory struct {
 	Filters []string
 	// MaximumAge is the retention time; 0 means no limit.
 	MaximumAge time.Duration
-	// MaximumBytes limits the size of the records before the Store compresses them; default 1 GiB. The oldest
-	// are deleted first, at most a sixteenth of the limit at a time.
+	// MaximumBytes limits the size of the records before the Store compresses them. The oldest are deleted first, at
+	// most a sixteenth of the limit at a time. The default is 1 GiB if no other limit is set. Otherwise nothing is deleted
+	// for its size: like a queue without limits (see CollectorOptions), the history rejects publishers when it is full.
 	MaximumBytes int64
 	// MaximumMessages is how many messages are kept per topic; 0 means no limit. Older ones are deleted in
 	// the background, and can be read until then.
 	MaximumMessages int
+}
+
+// SizeLimit returns MaximumBytes with its default applied; 0 means no limit.
+func (h MessageHistory) SizeLimit() int64 {
+	if h.MaximumBytes == 0 && h.MaximumAge == 0 && h.MaximumMessages == 0 {
+		return 1 << 30
+	}
+	return h.MaximumBytes
 }
 
 // MessageHistoryInfo is a snapshot of a MessageHistory.
@@ -53,6 +64,8 @@ type MessageHistoryInfo struct {
 	Oldest time.Time
 	// Kept counts the messages stored since the server started.
 	Kept int64
+	// Space is the size at which it rejects publishers; 0 if it has MaximumBytes or is not configured.
+	Space int64
 }
 
 func (o *Options) validateMessageHistories() error {
@@ -90,8 +103,9 @@ func validPlainFilter(filter string) error {
 type messageHistories struct {
 	*history.Set
 	// enabled is set once a history has been configured. It is never cleared, because subscriptions may use $history/.
-	enabled atomic.Bool
-	refused atomic.Int64 // see MessageHistoryStats
+	enabled  atomic.Bool
+	refused  atomic.Int64 // see MessageHistoryStats
+	reserves sync.Map     // a *reserve for each *history.History
 }
 
 func (hs *messageHistories) init(s *Server) {
@@ -111,7 +125,7 @@ func (hs *messageHistories) configure(list []MessageHistory) (first bool) {
 	var configs []history.Config
 	for _, h := range list {
 		h.Filters = slices.Clone(h.Filters)
-		setDefault(&h.MaximumBytes, 1<<30)
+		h.MaximumBytes = h.SizeLimit()
 		configs = append(configs, history.Config(h))
 	}
 	hs.Configure(configs)
@@ -188,7 +202,11 @@ func (s *Server) MessageHistories() []MessageHistoryInfo {
 	s.loadOrLog()
 	var list []MessageHistoryInfo
 	for _, h := range s.histories.Infos() {
-		list = append(list, MessageHistoryInfo{MessageHistory: MessageHistory(h.Config), Messages: h.Messages, Bytes: h.Bytes, Oldest: h.Oldest, Kept: h.Appended})
+		info := MessageHistoryInfo{MessageHistory: MessageHistory(h.Config), Messages: h.Messages, Bytes: h.Bytes, Oldest: h.Oldest, Kept: h.Appended}
+		if h.MaximumBytes == 0 && len(h.Filters) > 0 {
+			info.Space = s.queueSpace().limit()
+		}
+		list = append(list, info)
 	}
 	return list
 }

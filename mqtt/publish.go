@@ -152,6 +152,11 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 	if err := p.admit(to, pub); err != nil {
 		return 0, t.markFullQueue(err, to, pub.size())
 	}
+	if rt.history != nil {
+		if err := p.admitToHistory(rt.history, pub); err != nil {
+			return 0, err
+		}
+	}
 	if pk.Retain {
 		defer p.releaseWriterTicket(pub.topic) // a hook may panic before finishRetain
 		if to, err = p.retain(set, rt, to, pub, pk); err != nil {
@@ -364,7 +369,7 @@ func (s *Server) publishFor(c *Client, set *hookSet, pk *packets.Publish, isWill
 	}
 	rt := p.lookup(pk.Topic)
 	pk.Topic = rt.topic
-	pub := publication{router: &p.router, from: c, sentQoS: pk.QoS, dup: pk.Dup}
+	pub := publication{router: &p.router, from: c, sentQoS: pk.QoS, dup: pk.Dup, mustQueue: isWill && pk.QoS > 0}
 	if _, err := p.distribute(set, &pub, rt, pk, nil); err != nil {
 		p.countRefused(rt.watched)
 		return nil, err

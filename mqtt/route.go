@@ -97,6 +97,7 @@ type publication struct {
 	// How it is handled.
 	sampled         bool        // it is timed for the statistics
 	admitted        bool        // it passed admit, so it can no longer be rejected
+	mustQueue       bool        // nobody can send it again, so a lossless queue does not reject it
 	withinQuota     bool        // it passed its tenant's queue quota
 	inBatch         bool        // it is published by Batch.Publish
 	unrecorded      bool        // its tenant's history is full

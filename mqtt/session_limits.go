@@ -78,8 +78,8 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	}
 	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to reject it
 	limits.admitted = limits.admitted || pub.isMove && s.sealsAt(d, limits)       // see sealIfOverfull
-	if q := s.groupQueue(); q != nil && !pub.isMove {
-		limits = q.chargeReserve(d.msg, limits)
+	if s.collector != nil && !pub.isMove {
+		limits = s.declaredLimits(d, pub, limits)
 	}
 	if pub.router != nil && !pub.isMove {
 		pub.router.fedBacklog = pub.router.fedBacklog || s.needsSlowerPublisher(d, limits)

@@ -254,7 +254,7 @@ func (t *Tenant) markFullQueue(err error, to *route, size int64) error {
 	}
 	sessionRejects := t.ns.server.current.Load().Capabilities.QueuePolicy == RejectPublish && t.anyFull(to, size)
 	groupRejects := to.hasConsumerGroup(func(q *groupQueue) bool {
-		return q.session.tenant() == t && q.options.Load().QueuePolicy == RejectPublish && q.session.full(size, false)
+		return q.session.tenant() == t && q.session.ownLimits().policy == RejectPublish && q.session.full(size, false)
 	})
 	if sessionRejects || groupRejects {
 		return t.markLimit(err)

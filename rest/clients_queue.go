@@ -38,7 +38,7 @@ type purgeQueueInput struct {
 	ClientInput
 	Body struct {
 		Filter *string `json:"filter,omitempty" nullable:"false" minLength:"1" maxLength:"65535" doc:"Select only messages whose topic matches this filter. Default: all messages."`
-		Sent   bool    `json:"sent,omitempty" doc:"Also remove QoS 1 messages that may have been sent, if their session is offline."`
+		Sent   bool    `json:"sent,omitempty" doc:"Also remove QoS 1 messages that may have been sent, if their session is offline. For a bridge or rule: all that are not in flight."`
 	}
 }
 
@@ -49,17 +49,20 @@ type purgeQueuesInput struct {
 	}
 }
 
+const internalQueueDoc = "The queue of a bridge has the client ID linnet:bridge:NAME, and that of a rule linnet:bridge:rule:NAME."
+
 func (api *clientAPI) queueOperations(a huma.API) {
 	register(a, operation{
 		id: "listClientQueue", method: http.MethodGet, path: "/clients/{client_id}/queue", scope: apitypes.ScopeInspect, tag: "clients",
 		summary: "List a session's queued and unacknowledged messages", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 		description: "Lists the oldest first, and changes nothing. Payloads and properties are included only with the read scope. " +
-			"message_expiry_interval is the remaining time, and 0 for an expired message.",
+			"message_expiry_interval is the remaining time, and 0 for an expired message. " + internalQueueDoc,
 	}, api.listQueue)
 	register(a, operation{
 		id: "purgeClientQueue", method: http.MethodPost, path: "/clients/{client_id}/purge", scope: apitypes.ScopeAdmin, tag: "clients",
 		summary: "Remove a session's unsent messages", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
-		description: "The session keeps its subscriptions and its connection. After an error, some messages may have been removed; repeat the request.",
+		description: "The session keeps its subscriptions and its connection. After an error, some messages may have been removed; repeat the request. " +
+			internalQueueDoc,
 	}, api.purgeQueue)
 	register(a, operation{
 		id: "purgeQueues", method: http.MethodPost, path: "/queues/purge", scope: apitypes.ScopeAdmin, tag: "clients",

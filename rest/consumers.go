@@ -101,7 +101,7 @@ func viewConsumerGroup(g *mqtt.ConsumerGroupInfo) apitypes.ConsumerGroup {
 	o := &g.Options
 	v := apitypes.ConsumerGroup{
 		Name: g.Name, Subscription: workerFilter(g), Tenant: o.Tenant, Order: o.Order.String(), Session: g.ClientID,
-		Messages: g.Messages, Bytes: g.Bytes, MaximumBytes: o.MaximumBytes, OldestSeconds: g.OldestAge.Seconds(), MaximumAgeSeconds: o.MaximumAge.Seconds(),
+		Messages: g.Messages, Bytes: g.Bytes, MaximumBytes: g.MaximumBytes, OldestSeconds: g.OldestAge.Seconds(), MaximumAgeSeconds: o.MaximumAge.Seconds(),
 		Denied: g.Denied, ReceivedRate: g.ReceivedRate, CompletedRate: g.CompletedRate,
 		Received: g.Received, Completed: g.Completed, Redelivered: g.Redelivered, DeadLettered: g.DeadLettered, Timeouts: g.Timeouts, Dropped: g.Dropped,
 		Workers:  []apitypes.ConsumerWorker{},

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/csv"
@@ -97,7 +98,7 @@ func (api *historyAPI) listHistories(context.Context, *struct{}) (*body[apitypes
 	for _, info := range api.server.MessageHistories() {
 		out.Histories = append(out.Histories, apitypes.MessageHistory{
 			Name: info.Name, Filters: append([]string{}, info.Filters...), Messages: info.Messages, Bytes: info.Bytes, Oldest: format.OptionalTime(info.Oldest),
-			MaximumAge: info.MaximumAge.Seconds(), MaximumBytes: info.MaximumBytes, MaximumMessages: info.MaximumMessages,
+			MaximumAge: info.MaximumAge.Seconds(), MaximumBytes: cmp.Or(info.MaximumBytes, info.Space), MaximumMessages: info.MaximumMessages,
 		})
 	}
 	return respond(out), nil

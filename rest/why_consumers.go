@@ -46,12 +46,12 @@ func (d *diagnosis) groupOf(groups []mqtt.ConsumerGroupInfo, sub *mqtt.Subscript
 func (d *diagnosis) checkGroup(g *mqtt.ConsumerGroupInfo, subs []*mqtt.SubscriptionInfo) (keeps bool) {
 	o := &g.Options
 	f := apitypes.Finding{Check: "consumer_group", OK: true, Text: fmt.Sprintf("consumer group %s keeps the message until a worker acknowledges it", g.Name)}
-	full := g.Messages > 0 && g.Bytes+int64(len(d.in.Topic)+d.in.Size)+queuedOverhead > o.MaximumBytes
+	full := g.Messages > 0 && g.Bytes+int64(len(d.in.Topic)+d.in.Size)+queuedOverhead > g.MaximumBytes
 	switch {
 	case full && o.QueuePolicy == mqtt.DropOldest:
 		f.Warning, f.Text = true, f.Text+", but its queue is full, so the oldest message is dropped"
 	case full:
-		f.OK, f.Text = false, fmt.Sprintf("the queue of consumer group %s is full (%d of %d bytes)", g.Name, g.Bytes, o.MaximumBytes)
+		f.OK, f.Text = false, fmt.Sprintf("the queue of consumer group %s is full (%d of %d bytes)", g.Name, g.Bytes, g.MaximumBytes)
 	}
 	f.Text += fmt.Sprintf("; workers: %d, lag: %d messages, the oldest %v old", len(g.Workers), g.Messages, g.OldestAge)
 	denied := subs != nil && !slices.ContainsFunc(subs, func(sub *mqtt.SubscriptionInfo) bool { return sub.Connected && !sub.Denied })

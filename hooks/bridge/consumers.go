@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 // ConsumersPrefix precedes the name of a consumer group in the name of its dead-letter queue.
 const ConsumersPrefix = "consumers:"
 
-// DeadLetters is the dead-letter queue of an mqtt.ConsumerGroup. Unlike that of a bridge, it never discards a message:
+// DeadLetters is the dead-letter queue of an mqtt.ConsumerGroup. It never discards a message:
 // while it is full, further dead letters stay in the group's queue.
 //
 //	dead := bridge.OpenDeadLetters(server, "ingest")
@@ -39,24 +40,24 @@ func OpenDeadLetters(s *mqtt.Server, group string) *DeadLetters {
 // ErrDeadLettersFull means that the dead-letter queue of a consumer group has no room.
 var ErrDeadLettersFull = errors.New("the dead-letter queue is full; resend or delete its messages, or raise its limits")
 
-// Store returns the function for mqtt.ConsumerGroupOptions.DeadLetter. A limit of 0 selects the default of RefusedOptions.
+// Store returns the function for mqtt.ConsumerGroupOptions.DeadLetter. The default limits are 10,000 messages and 64 MiB.
 // The limits do not apply to a backlog that a changed filter no longer matches, which the group's own limit has bounded.
 func (d *DeadLetters) Store(maximumMessages int, maximumBytes int64) func(context.Context, []mqtt.DeadLetter) error {
-	limits := RefusedOptions{MaximumMessages: maximumMessages, MaximumBytes: maximumBytes}
-	invalid := limits.setDefaults()
+	limit := usage{cmp.Or(maximumMessages, largeMessages), cmp.Or(maximumBytes, largeBytes)}
+	invalid := (&RefusedOptions{MaximumBytes: maximumBytes}).setDefaults()
 	return func(ctx context.Context, letters []mqtt.DeadLetter) error {
 		if invalid != nil {
 			return invalid
 		}
 		return d.Bridge.deadLetters.update(ctx, func(t *deadLetterTotals) (notes []mqtt.Note, err error) {
 			for _, l := range letters {
-				record, err := encodeRefused(refusedOfGroup(l), true)
+				record, err := encodeRefused(refusedOfGroup(l))
 				if err != nil {
 					return nil, fmt.Errorf("encode the message on %.200q: %w", l.Packet.Topic, err)
 				}
 				t.lastID++
 				t.add(record)
-				if !l.Unmatched && t.messages > 1 && !t.fits(&limits) {
+				if !l.Unmatched && !t.fits(limit) {
 					return nil, ErrDeadLettersFull
 				}
 				notes = append(notes, mqtt.Note{Key: keyOf(t.lastID), Value: record})

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
 	"github.com/linnetmq/linnet/internal/retry"
-	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -23,9 +23,7 @@ import (
 //   - Only then is the message acknowledged, which removes it from the bridge's queue. A crash can therefore
 //     duplicate a dead letter, but cannot lose it.
 //
-// A full dead-letter queue evicts its oldest entries, with two exceptions. Poison messages are never evicted,
-// because the target might still accept them; they need a reservation instead (reserve). An unbroken series
-// of rejections may not evict its own messages either (streak.go). The public API is in refused.go.
+// Before these steps, dead_letter_room.go has reserved room for the message. The public API is in refused.go.
 
 // pendingDeadLetter is a rejected message that has not been written to the dead-letter queue yet. It stays in
 // the bridge's queue until then.
@@ -33,7 +31,6 @@ type pendingDeadLetter struct {
 	Refused
 	inflight *inflight
 	ack      error // the result to acknowledge the message with
-	reserved usage // zero unless it is a poison message that will be stored
 }
 
 // maxReasonBytes limits the stored error text, which may quote the message.
@@ -46,46 +43,13 @@ func newPendingDeadLetter(u *inflight, why, ack error) *pendingDeadLetter {
 	return &pendingDeadLetter{Refused: r, inflight: u, ack: ack}
 }
 
-// reserve reserves space in the dead-letter queue for a poison message, and reports whether there was enough.
-// The target may still accept such a message later, so only messages that it has explicitly rejected are
-// evicted.
-func (c *forwarder) reserve(a *pendingDeadLetter) bool {
-	if c.refused.MaximumMessages < 0 {
-		return true
-	}
-	record, _ := encodeRefused(&a.Refused, true) // store reports any error
-	a.reserved = usage{1, int64(len(record))}
-	if s := &c.bridge.deadLetters; s.totals.Load() == nil { // the store could not be read at startup
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		_ = s.update(ctx, func(*deadLetterTotals) ([]mqtt.Note, error) { return nil, nil }) // forces a recount; a failure is retried on the next call
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	t := c.bridge.deadLetters.totals.Load()
-	if t == nil || !t.suspects.plus(c.reserved).plus(a.reserved).fits(&c.refused) {
-		return false
-	}
-	c.reserved = c.reserved.plus(a.reserved)
-	return true
-}
-
-// release frees the reservations of messages that the dead-letter queue's totals now include.
-func (c *forwarder) release(all []pendingDeadLetter) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for i := range all {
-		c.reserved, c.admitted = c.reserved.minus(all[i].reserved), c.admitted.minus(all[i].inflight.admitted)
-	}
-}
-
 // deadLetter queues a message to be stored as a dead letter and then acknowledged.
 func (c *forwarder) deadLetter(a *pendingDeadLetter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if a.inflight.id == 0 && a.reserved.messages == 0 && len(c.pendingDead) >= max(c.window, c.refused.MaximumMessages) { // the window does not bound QoS 0 while the store fails
+	if a.inflight.id == 0 && len(c.pendingDead) >= max(c.window, cmp.Or(c.refused.MaximumMessages, largeMessages)) { // the window does not bound QoS 0 while the store fails
 		c.bridge.deadLetters.discarded.Add(1)
-		c.admitted = c.admitted.minus(a.inflight.admitted)
+		c.reserved = c.reserved.minus(a.inflight.reserved)
 		return
 	}
 	c.pendingDead = append(c.pendingDead, *a)
@@ -128,7 +92,7 @@ func (c *forwarder) store(ctx context.Context, all []pendingDeadLetter) bool {
 			skipped++
 			continue
 		}
-		record, err := encodeRefused(&all[i].Refused, all[i].reserved.messages > 0)
+		record, err := encodeRefused(&all[i].Refused)
 		if err != nil {
 			b.deadLetters.discarded.Add(1)
 			b.log.Warn("cannot dead-letter message", "topic", all[i].Message.Topic, "err", err)
@@ -138,10 +102,10 @@ func (c *forwarder) store(ctx context.Context, all []pendingDeadLetter) bool {
 	}
 	var state retry.State
 	for pauses := (retry.Backoff{First: minBackoff, Longest: maxBackoff}); ; {
-		discarded, err := b.deadLetters.put(ctx, records, &c.refused)
+		err := b.deadLetters.put(ctx, records)
 		if err == nil {
 			c.release(all)
-			c.logDiscarded(skipped + discarded)
+			c.logDiscarded(skipped)
 			return true
 		}
 		if ctx.Err() == nil && state.Down(err) {
@@ -156,8 +120,8 @@ func (c *forwarder) store(ctx context.Context, all []pendingDeadLetter) bool {
 func (c *forwarder) logDiscarded(n int) {
 	if n > 0 && time.Since(c.loggedAt) > time.Minute {
 		c.loggedAt = time.Now()
-		c.bridge.log.Warn("dead-letter queue full, discarding messages; resend or delete its messages, or raise the limits",
-			"discarded", c.bridge.deadLetters.discarded.Load(), "maximum_messages", c.refused.MaximumMessages, "maximum_bytes", c.refused.MaximumBytes)
+		c.bridge.log.Warn("dead-letter queue full, discarding QoS 0 messages that cannot be converted; resend or delete its messages",
+			"discarded", c.bridge.deadLetters.discarded.Load())
 	}
 }
 

@@ -23,17 +23,16 @@ type deadLetterQueue struct {
 	sem       chan struct{}                    // a semaphore, held while the notebook is updated
 	isKnown   bool                             // whether totals is accurate; guarded by sem
 	totals    atomic.Pointer[deadLetterTotals] // nil until the notebook has been read
-	discarded atomic.Int64                     // for lack of room
+	discarded atomic.Int64                     // QoS 0 messages for which it had no room
 
-	resend func(record []byte) error // nil unless it belongs to a consumer group
+	onResize func(bytes int64)         // may be nil
+	resend   func(record []byte) error // nil unless it belongs to a consumer group
 }
 
 // deadLetterTotals summarizes the contents of a dead-letter queue.
 type deadLetterTotals struct {
 	usage
-	lastID   uint64
-	suspects usage  // a subset of the total
-	searched uint64 // all records up to this ID are poison messages, so eviction can skip them
+	lastID uint64
 }
 
 // usage is a number of records and their total size.
@@ -46,19 +45,14 @@ func (a usage) plus(b usage) usage { return usage{a.messages + b.messages, a.byt
 
 func (a usage) minus(b usage) usage { return usage{a.messages - b.messages, a.bytes - b.bytes} }
 
-func (a usage) fits(o *RefusedOptions) bool {
-	return a.messages <= o.MaximumMessages && a.bytes <= o.MaximumBytes
+// fits reports whether a is within a limit. A single record always is.
+func (a usage) fits(limit usage) bool {
+	return a.messages == 1 || (a.messages <= limit.messages && a.bytes <= limit.bytes)
 }
 
-func (t *deadLetterTotals) add(record []byte) { t.count(record, usage{1, int64(len(record))}) }
+func (t *deadLetterTotals) add(record []byte) { t.usage = t.plus(usage{1, int64(len(record))}) }
 
-func (t *deadLetterTotals) remove(record []byte) { t.count(record, usage{-1, -int64(len(record))}) }
-
-func (t *deadLetterTotals) count(record []byte, a usage) {
-	if t.usage = t.plus(a); holdsSuspect(record) {
-		t.suspects = t.suspects.plus(a)
-	}
-}
+func (t *deadLetterTotals) remove(record []byte) { t.usage = t.minus(usage{1, int64(len(record))}) }
 
 // lastIDRecord returns the record with ID 0.
 func (t *deadLetterTotals) lastIDRecord() mqtt.Note {
@@ -94,9 +88,15 @@ func (s *deadLetterQueue) count() error {
 		return true
 	})
 	if s.isKnown = err == nil; s.isKnown {
-		s.totals.Store(&t)
+		s.setTotals(&t)
 	}
 	return err
+}
+
+func (s *deadLetterQueue) setTotals(t *deadLetterTotals) {
+	if s.totals.Store(t); s.onResize != nil {
+		s.onResize(t.bytes)
+	}
 }
 
 // recount counts again once any write with an unknown outcome has settled.
@@ -126,51 +126,22 @@ func (s *deadLetterQueue) update(ctx context.Context, f func(*deadLetterTotals) 
 		return err
 	}
 	if err = s.notebook.Write(ctx, notes...); err == nil {
-		s.totals.Store(&t)
+		s.setTotals(&t)
 	}
 	s.isKnown = err == nil || errors.Is(err, mqtt.ErrStoreFull) || errors.Is(err, mqtt.ErrStoreDown) // otherwise the write may still succeed
 	return err
 }
 
-// put stores records, evicts the oldest if the queue is full, and returns how many it discarded. It never
-// discards a poison message; forwarder.reserve bounds those.
-func (s *deadLetterQueue) put(ctx context.Context, records [][]byte, o *RefusedOptions) (discarded int, err error) {
-	err = s.update(ctx, func(t *deadLetterTotals) (notes []mqtt.Note, err error) {
-		var added []mqtt.Note
+// put stores records.
+func (s *deadLetterQueue) put(ctx context.Context, records [][]byte) error {
+	return s.update(ctx, func(t *deadLetterTotals) (notes []mqtt.Note, _ error) {
 		for _, record := range records {
-			if !holdsSuspect(record) && !t.suspects.plus(usage{1, int64(len(record))}).fits(o) { // it would evict all others, and then itself
-				discarded++
-				continue
-			}
 			t.lastID++
 			t.add(record)
-			added = append(added, mqtt.Note{Key: keyOf(t.lastID), Value: record})
+			notes = append(notes, mqtt.Note{Key: keyOf(t.lastID), Value: record})
 		}
-		discard := func(record []byte) bool {
-			if t.fits(o) || holdsSuspect(record) {
-				return false
-			}
-			t.remove(record)
-			discarded++
-			return true
-		}
-		err = s.notebook.Range(keyOf(t.searched+1), "", func(key string, record []byte) bool {
-			if t.fits(o) {
-				return false
-			}
-			if t.searched = idOf(key); discard(record) {
-				notes = append(notes, mqtt.Note{Key: key})
-			}
-			return true
-		})
-		added = slices.DeleteFunc(added, func(n mqtt.Note) bool { return discard(n.Value) })
-		return append(append(notes, added...), t.lastIDRecord()), err
+		return append(notes, t.lastIDRecord()), nil
 	})
-	if err != nil {
-		return 0, err
-	}
-	s.discarded.Add(int64(discarded))
-	return discarded, nil
 }
 
 func (s *deadLetterQueue) each(from uint64, f func(*Refused) bool) error {
@@ -266,7 +237,6 @@ func (s *deadLetterQueue) find(ids []uint64) (found []uint64, err error) {
 // recordHead is the first line of a record, in JSON. The message follows as an MQTT 5.0 PUBLISH, as it
 // was in the queue.
 type recordHead struct {
-	Suspect   bool      `json:"suspect,omitempty"` // must be first; see holdsSuspect
 	RefusedAt time.Time `json:"refused_at"`
 	Reason    string    `json:"reason"`
 	ClientID  string    `json:"client_id,omitempty"`
@@ -277,13 +247,9 @@ type recordHead struct {
 	Delivered delivered `json:"delivered,omitempty"`
 }
 
-// holdsSuspect reports whether a record holds a poison message, as opposed to one that the target explicitly
-// rejected.
-func holdsSuspect(record []byte) bool { return bytes.HasPrefix(record, []byte(`{"suspect":true`)) }
-
-func encodeRefused(r *Refused, isSuspect bool) ([]byte, error) {
+func encodeRefused(r *Refused) ([]byte, error) {
 	m := r.Message
-	head, err := json.Marshal(recordHead{isSuspect, r.At, r.Reason, m.ClientID, m.Username, m.At, m.QoS, m.Retain, r.delivered})
+	head, err := json.Marshal(recordHead{r.At, r.Reason, m.ClientID, m.Username, m.At, m.QoS, m.Retain, r.delivered})
 	if err != nil {
 		return nil, err
 	}

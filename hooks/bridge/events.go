@@ -74,8 +74,14 @@ func (b *Bridge) emit(e Event, cl *mqtt.Client, details func() *Details) {
 
 func (b *Bridge) wants(e Event) bool { return slices.Contains(b.current().Events, e) }
 
+// add queues an event. Like a QoS 0 message, it cannot make the queue refuse publishers.
 func (b *Bridge) add(e Event, about mqtt.Collected, details *Details) {
-	if err := b.enqueue(&Message{Event: e, At: about.At, ClientID: about.ClientID, Username: about.Username, Details: details}, ""); err != nil {
+	pk, err := (&Message{Event: e, Details: details}).toPublish()
+	if err == nil {
+		delivered("").attachTo(pk)
+		err = b.collector.Offer(pk, about)
+	}
+	if err != nil {
 		b.log.Warn("cannot queue event; event dropped", "event", string(e), "client_id", about.ClientID, "err", err)
 	}
 }

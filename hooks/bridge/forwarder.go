@@ -82,8 +82,7 @@ type forwarder struct {
 	session     *session    // the current connection; nil while disconnected
 	returned    []*inflight // messages that the target returned during a recall
 	pendingDead []pendingDeadLetter
-	reserved    usage // dead-letter queue space for poison messages that are not stored yet
-	admitted    usage // the same for rejected messages; see admit
+	reserved    usage // dead-letter queue space for messages that are not stored yet
 }
 
 // inflight is a message that has been read from the session and not yet acknowledged.
@@ -106,8 +105,8 @@ type inflight struct {
 	held       heldState
 	valueless  atomic.Bool // it deletes a retained message, so it has none of the values that the target needs
 
-	admitted  usage     // its share of forwarder.admitted
-	discard   bool      // it is Malformed, and the dead-letter queue has no room for it
+	reserved  usage     // its share of forwarder.reserved
+	discard   bool      // it is Malformed and has QoS 0, and the dead-letter queue has no room for it
 	delivered delivered // empty unless it is a resent dead letter
 }
 
@@ -336,7 +335,7 @@ func (u *inflight) done(err error) {
 	if err != nil && u.valueless.Load() && (!isRedelivered(err) || refusal != nil && !refusal.Worked) && !errors.Is(err, ErrExpired) {
 		err = ErrNoNews // resending it could never succeed
 	}
-	switch err = c.applyStreak(u, err); {
+	switch err = c.admitResult(u, err); {
 	case c.solo.Load() == u:
 		u.err = err
 	case err != nil && blame.RefusalOf(err) != nil:

@@ -63,7 +63,7 @@ func (h *heldMessages) judge(u *inflight, r *blame.Refusal) bool {
 // destination's oldest ones, to make room. The caller holds the lock.
 func (c *forwarder) takeDeadLetters(u *inflight, r *blame.Refusal) (dead []*inflight) {
 	h, d := &u.session.held, u.held.destination
-	if !r.Unsent && h.judge(u, r) && (c.admit(u, r.Err) || u.held.since < h.accepted.Load()) { // see applyStreak
+	if !r.Unsent && h.judge(u, r) && c.admitHeld(u, r.Err) {
 		h.remove(u, true)
 		return []*inflight{u}
 	}
@@ -82,6 +82,11 @@ func (c *forwarder) takeDeadLetters(u *inflight, r *blame.Refusal) (dead []*infl
 		}
 	}
 	return dead
+}
+
+// admitHeld is admit for a message that is at fault. If the target has accepted another one since, it is no part of an outage.
+func (c *forwarder) admitHeld(u *inflight, why error) bool {
+	return c.admit(u, why) || (u.held.since < u.session.held.accepted.Load() && c.reserve(newPendingDeadLetter(u, why, why)))
 }
 
 // excess returns by how many messages a destination exceeds its equal share of room, if that is too small for all. A name that

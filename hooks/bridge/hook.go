@@ -38,9 +38,10 @@ type Options struct {
 	Hops int
 
 	// Queue sets the limits and the overflow policy of the queue that holds messages while the target is
-	// unreachable. Its Filters, Skip and Retries are ignored.
+	// unreachable. By default it drops no QoS 1 or 2 message, and rejects publishers when it is full.
+	// Its Filters, Skip and Retries are ignored.
 	Queue mqtt.CollectorOptions
-	// QueueBurst raises the limits of Queue while an OfflineTarget is connected: by this many bytes, and by one
+	// QueueBurst raises the limits that Queue sets while an OfflineTarget is connected: by this many bytes, and by one
 	// message for each 128 of them.
 	QueueBurst int64
 	// Window is how many messages the target may have outstanding at a time; default
@@ -145,12 +146,12 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 	if err != nil {
 		return err
 	}
+	b.deadLetters.onResize = c.SetDeadLetterBytes
 	if err := b.deadLetters.open(s, o.Name); err != nil {
 		b.log.Warn("cannot count dead-lettered messages", "err", err)
 	}
 	b.restoreState(s)
 	b.server, b.collector, b.lease = s, c, s.Options().Lease
-	b.streak.resume(b.deadLetters.totals.Load())
 	if err := b.startForwarder(&o, queue); err != nil {
 		return err
 	}

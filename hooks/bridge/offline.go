@@ -1,7 +1,6 @@
 package bridge
 
 import (
-	"cmp"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -34,12 +33,8 @@ type OfflineState interface {
 	Retained(topic string) (m mqtt.RetainedMessage, inbound bool)
 }
 
-// The defaults of Options.Queue, and the least that a message counts against its size.
-const (
-	defaultQueueMessages = 1_000_000
-	defaultQueueBytes    = 1 << 30
-	minimumMessageSize   = 128
-)
+// minimumMessageSize is the least that a message counts against the size of a queue.
+const minimumMessageSize = 128
 
 // queueControl adapts a bridge's queue to the connection of one target.
 type queueControl struct {
@@ -148,9 +143,12 @@ func (q *queueControl) failReload() {
 func (q *queueControl) currentOptions() mqtt.CollectorOptions {
 	o := q.options
 	if q.burst > 0 && (q.connected.Load() || q.reloading.Load()) {
-		messages := min(int64(cmp.Or(o.MaximumMessages, defaultQueueMessages)), math.MaxInt32)
-		o.MaximumMessages = int(min(messages+q.burst/minimumMessageSize, math.MaxInt32))
-		o.MaximumBytes = min(cmp.Or(o.MaximumBytes, defaultQueueBytes), math.MaxInt64-q.burst) + q.burst
+		if o.MaximumMessages > 0 {
+			o.MaximumMessages = int(min(min(int64(o.MaximumMessages), math.MaxInt32)+q.burst/minimumMessageSize, math.MaxInt32))
+		}
+		if o.MaximumBytes > 0 {
+			o.MaximumBytes = min(o.MaximumBytes, math.MaxInt64-q.burst) + q.burst
+		}
 	}
 	return o
 }

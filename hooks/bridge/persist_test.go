@@ -57,15 +57,16 @@ func TestPauseAndCountsSurvive(t *testing.T) {
 		restart(false)
 		setPaused(true)
 		for range 3 {
-			dial(t, s, "c").Publish("t", "m", 1, false)
+			dial(t, s, "c").Publish("t", "m", 0, false)
 		}
+		pass(time.Second)
 		restart(true)
 		expect("true sent 0 dropped 0/0 discarded 0")
 		setPaused(false)
 		<-time.After(6 * time.Second)
 		restart(true)
 		expect("false sent 0 dropped 0/3 discarded 2")
-		dial(t, s, "c").Publish("t", "m", 1, false)
+		dial(t, s, "c").Publish("t", "m", 0, false)
 		expect("false sent 1 dropped 1/4 discarded 3")
 		b.Pause() // not stored
 		restart(false)
@@ -88,7 +89,7 @@ func TestTotalsSurvive(t *testing.T) {
 			return b, mqtttest.NewServerWith(t, disk.Options(t), b)
 		}
 		_, s := start(&target{refuse: errors.New("no")})
-		dial(t, s, "c").Publish("t", "m", 1, false)
+		dial(t, s, "c").Publish("t", "m", 0, false)
 		synctest.Wait()
 		s.Close()
 		b, s := start(new(target))
@@ -99,7 +100,7 @@ func TestTotalsSurvive(t *testing.T) {
 		disk = copyDisk(t, disk)
 		s.Close()
 		_, s = start(new(target))
-		dial(t, s, "c").Publish("t", "m", 1, false)
+		dial(t, s, "c").Publish("t", "m", 0, false)
 		synctest.Wait()
 		s.Close()
 		b, _ = start(new(target))

@@ -252,32 +252,32 @@ func TestSuspectsAreNotDiscarded(t *testing.T) {
 					return nil
 				})}
 				d, b, fill := bridgetest.NewDisk(), newBridge(t, o), strings.Repeat("x", 1000)
-				expect := func(kept string, discarded int64, waits bool) {
+				expect := func(kept string, waits bool) {
 					t.Helper()
 					pass(time.Minute)
 					got, st := strings.ReplaceAll(strings.Join(payloadsOf(refusedOf(t, b)), " "), fill, ""), b.Status()
-					if got != kept || st.Discarded != discarded || st.Connected == waits || (st.Waiting > 0) != waits ||
+					if got != kept || st.Discarded != 0 || st.Connected == waits || (st.Waiting > 0) != waits ||
 						waits && !strings.Contains(st.LastError, "resend or delete the dead-lettered messages") {
 						t.Fatalf("kept %q, want %q; the bridge says %+v", got, kept, st)
 					}
 				}
 				s := mqtttest.NewServerWith(t, d.Options(t), b)
-				publishEach(t, s, strings.ReplaceAll("s1_ good r1_ r2_ good", "_", fill))
-				expect("s1 r2", 1, false)
-				publishEach(t, s, strings.ReplaceAll("s2_ good r3_ s3_ good s4_ good", "_", fill))
-				expect("s1 s2", 3, true)
+				publishEach(t, s, strings.ReplaceAll("r1_ s2_ good", "_", fill))
+				expect("r1 s2", false)
+				publishEach(t, s, strings.ReplaceAll("s3_ good s4_ good", "_", fill))
+				expect("r1 s2", true)
 				if err := s.Shutdown(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 				b = newBridge(t, o)
 				mqtttest.NewServerWith(t, d.Options(t), b)
-				expect("s1 s2", 0, true)
+				expect("r1 s2", true)
 				if _, err := b.DeleteRefused(t.Context(), 1); err != nil {
 					t.Fatal(err)
 				}
-				expect("s2 s3", 0, true)
+				expect("s2 s3", true)
 				away.Store(false) // the one that waits goes on by itself
-				expect("s2 s3", 0, false)
+				expect("s2 s3", false)
 			})
 		})
 	}

@@ -20,11 +20,10 @@ type RefusedOptions struct {
 	// attempt delays all other messages for a long time.
 	Tries int
 	// MaximumMessages and MaximumBytes limit the dead-letter queue, which is in the server's Store if it has
-	// one, and otherwise in memory; default 10,000 messages and 64 MiB. Beyond these limits the oldest dead
-	// letters are discarded, except those that failed with Suspect: when these fill the queue, the bridge
-	// stops forwarding. It also stops when consecutive rejections no longer fit, until the target accepts a
-	// message; Malformed messages are discarded meanwhile. A negative MaximumMessages disables the
-	// dead-letter queue.
+	// one, and otherwise in memory. Nothing is evicted: while it is full, the next rejected message stays queued
+	// and blocks the bridge, unless it is Malformed and was published at QoS 0. By default, dead letters share the
+	// space of the bridge's queue, and beyond 10,000 of them or 64 MiB, a target that rejects everything blocks the
+	// bridge. A negative MaximumMessages disables the dead-letter queue.
 	MaximumMessages int
 	MaximumBytes    int64
 	// Topic, if not empty, also receives each dead letter, as Message.JSON plus the fields "bridge",
@@ -33,7 +32,7 @@ type RefusedOptions struct {
 }
 
 func (o *RefusedOptions) setDefaults() error {
-	o.Tries, o.MaximumMessages, o.MaximumBytes = cmp.Or(o.Tries, 10), cmp.Or(o.MaximumMessages, 10_000), cmp.Or(o.MaximumBytes, 64<<20)
+	o.Tries = cmp.Or(o.Tries, 10)
 	switch {
 	case o.Tries < 2:
 		return fmt.Errorf("Refused.Tries is %d; must be at least 2", o.Tries)
@@ -96,17 +95,13 @@ func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 	if b.collector == nil {
 		return 0, errNotAdded
 	}
-	queue := b.current().Queue
-	b.streak.resends.Add(1)
-	defer b.streak.resends.Add(-1)
-	defer b.shrinkStreak()
+	defer b.endStreakIfEmpty()
 	n, err := b.deadLetters.remove(ctx, ids, func(record []byte) error {
 		r, err := decodeRefused(record)
 		if err != nil {
 			return err
 		}
-		if info, _ := b.collector.Session(); info.Queued > 0 &&
-			(info.Queued >= cmp.Or(queue.MaximumMessages, defaultQueueMessages) || info.QueuedBytes+int64(len(record)) > cmp.Or(queue.MaximumBytes, defaultQueueBytes)) {
+		if b.collector.Full(int64(len(record)) + minimumMessageSize) {
 			return ErrQueueFull
 		}
 		if !r.Message.age(time.Since(r.At)) {
@@ -128,7 +123,7 @@ func (b *Bridge) DeleteRefused(ctx context.Context, ids ...uint64) (int, error) 
 	if b.deadLetters.notebook == nil {
 		return 0, errNotAdded
 	}
-	defer b.shrinkStreak()
+	defer b.endStreakIfEmpty()
 	return b.deadLetters.remove(ctx, ids, nil)
 }
 

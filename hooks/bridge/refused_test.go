@@ -145,6 +145,7 @@ func TestResendRespectsLimits(t *testing.T) {
 	})
 }
 
+// A full dead-letter queue evicts nothing. The next refused message waits.
 func TestDeadLetterQueueIsBounded(t *testing.T) {
 	large := strings.Repeat("x", 1000)
 	for _, tt := range []struct {
@@ -152,35 +153,35 @@ func TestDeadLetterQueueIsBounded(t *testing.T) {
 		o         bridge.RefusedOptions
 		published []string
 		kept      []string
-		discarded int64
+		waits     bool
 	}{
-		{"by number", bridge.RefusedOptions{MaximumMessages: 2}, []string{"a", "b", "c", "d"}, []string{"c", "d"}, 2},
-		{"by size", bridge.RefusedOptions{MaximumBytes: 1500}, []string{"a", large, "b", large}, []string{"b", large}, 2},
-		{"one that is too large", bridge.RefusedOptions{MaximumBytes: 900}, []string{"a", large}, []string{"a"}, 1},
-		{"none is wanted", bridge.RefusedOptions{MaximumMessages: -1}, []string{"a"}, nil, 0},
+		{"by number", bridge.RefusedOptions{MaximumMessages: 2}, []string{"a", "b", "c", "d"}, []string{"a", "b"}, true},
+		{"by size", bridge.RefusedOptions{MaximumBytes: 1500}, []string{"a", large, large}, []string{"a", large}, true},
+		{"one that is too large", bridge.RefusedOptions{MaximumBytes: 900}, []string{large}, []string{large}, false},
+		{"none is wanted", bridge.RefusedOptions{MaximumMessages: -1}, []string{"a"}, nil, false},
 	} {
-		for _, together := range []bool{true, false} {
-			t.Run(fmt.Sprint(tt.name, ", together ", together), func(t *testing.T) {
-				bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
-					b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: refusingAllButGood(), Refused: tt.o})
-					if together {
-						b.Pause()
-					}
-					c := dial(t, mqtttest.NewServerWith(t, options, b), "device")
-					for _, payload := range tt.published {
-						c.Publish("t", payload, 1, false)
-						c.Publish("t", "good", 1, false) // nothing is discarded while the target refuses everything
-						pass(time.Second)
-					}
-					b.Resume()
-					pass(time.Minute)
-					got, st := payloadsOf(refusedOf(t, b)), b.Status()
-					if !slices.Equal(got, tt.kept) || st.Discarded != tt.discarded || st.Waiting != 0 || st.Dropped["refused"] != int64(len(tt.published)) {
-						t.Errorf("kept %.9q, want %.9q; the bridge says %+v", got, tt.kept, st)
-					}
-				})
+		t.Run(tt.name, func(t *testing.T) {
+			bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
+				b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: refusingAllButGood(), Refused: tt.o})
+				c := dial(t, mqtttest.NewServerWith(t, options, b), "device")
+				for _, payload := range tt.published {
+					c.Publish("t", payload, 1, false)
+					c.Publish("t", "good", 1, false)
+				}
+				pass(time.Minute)
+				got, st := payloadsOf(refusedOf(t, b)), b.Status()
+				if !slices.Equal(got, tt.kept) || st.Discarded != 0 || (st.Waiting > 0) != tt.waits {
+					t.Fatalf("kept %.9q, want %.9q; the bridge says %+v", got, tt.kept, st)
+				}
+				if _, err := b.DeleteRefused(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				pass(time.Minute)
+				if st = b.Status(); st.Waiting != 0 || st.Dropped["refused"] != int64(len(tt.published)) {
+					t.Errorf("after deleting the dead letters: %+v", st)
+				}
 			})
-		}
+		})
 	}
 }
 
@@ -255,17 +256,15 @@ func TestTransientRefusedOnFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := &fullDisk{KV: bridgetest.NewDisk()}
 		b := newBridge(t, bridge.Options{
-			Filters: []string{"#"}, Target: refusingAllButGood(), Window: 1,
+			Filters: []string{"#"}, Target: &target{refuse: bridge.Malformed(bridge.ErrNoJSON)}, Window: 1,
 			Queue: mqtt.CollectorOptions{TransientQoS0: true}, Refused: bridge.RefusedOptions{MaximumMessages: 2},
 		})
 		c := dial(t, mqtttest.NewServerWith(t, bridgetest.Disk{KV: disk}.Options(t), b), "device")
 		pass(time.Second)
 		disk.full.Store(true)
 		for range 10 {
-			for _, payload := range []string{"x", "good"} {
-				c.Publish("t", payload, 0, false)
-				pass(time.Second)
-			}
+			c.Publish("t", "x", 0, false)
+			pass(time.Second)
 		}
 		if st := b.Status(); st.Discarded != 7 { // one is being stored, and two wait for that
 			t.Errorf("the bridge says %+v", st)

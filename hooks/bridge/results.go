@@ -9,8 +9,7 @@ import (
 )
 
 // Refuse marks err as a permanent rejection: the message is too large, malformed or not allowed. The bridge
-// dead-letters it at once (see Bridge.Refused), unless the target rejects every message and the dead-letter
-// queue is full (see RefusedOptions).
+// dead-letters it at once (see Bridge.Refused), unless the dead-letter queue is full (see RefusedOptions).
 func Refuse(err error) error {
 	if err == nil {
 		return nil
@@ -19,7 +18,7 @@ func Refuse(err error) error {
 }
 
 // Malformed is like Refuse, for a message that cannot even be converted to the remote system's format. That
-// is no evidence of a problem in the remote system, so such messages do not stall the bridge.
+// is no evidence of a problem in the remote system, so by default such messages do not stall the bridge.
 func Malformed(err error) error {
 	if err == nil {
 		return nil

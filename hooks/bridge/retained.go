@@ -1,7 +1,6 @@
 package bridge
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -74,17 +73,11 @@ func (q *queueControl) QueueAllRetained() {
 // Overflowed implements RetainedQueue.
 func (q *queueControl) Overflowed() int64 {
 	dropped := q.bridge.currentState().Dropped
-	return dropped["queue_full"] + dropped["slow_connection"]
+	return dropped["queue_full"] + dropped["slow_connection"] + dropped["purged"]
 }
 
-// IsFull implements RetainedQueue. Messages differ in size, so nine tenths of the bytes count as full.
-func (q *queueControl) IsFull() bool {
-	info, _ := q.bridge.collector.Session()
-	o := q.currentOptions()
-	byCount := info.Queued+info.Inflight >= cmp.Or(o.MaximumMessages, defaultQueueMessages)
-	bySize := info.QueuedBytes > cmp.Or(o.MaximumBytes, defaultQueueBytes)/10*9
-	return (byCount || bySize) && o.QueuePolicy != mqtt.RejectPublish
-}
+// IsFull implements RetainedQueue.
+func (q *queueControl) IsFull() bool { return q.bridge.collector.MayDrop() }
 
 // Warn implements RetainedQueue.
 func (q *queueControl) Warn(problem error) {

@@ -38,7 +38,7 @@ type Status struct {
 	Looped []LoopedTopic
 
 	// Refused and RefusedBytes are the number and size of the messages in the dead-letter queue; see
-	// Bridge.Refused. Discarded counts the dead letters that were dropped for lack of space.
+	// Bridge.Refused. Discarded counts the QoS 0 messages that it had no room for.
 	Refused                 int
 	RefusedBytes, Discarded int64
 	// TotalDropped and TotalDiscarded also include the counts from before restarts, if the server has a store.
@@ -62,6 +62,9 @@ type Status struct {
 	Waiting, UnderWay int
 	WaitingBytes      int64
 	Oldest            time.Time
+	// WaitingMaximum and WaitingBytesMaximum are the limits of the queue at the moment.
+	WaitingMaximum      int
+	WaitingBytesMaximum int64
 }
 
 // stats holds the counters behind Status.
@@ -104,6 +107,7 @@ func (b *Bridge) Status() Status {
 	st.TotalForwarded, st.TotalReceived, st.TotalResent = moved.Forwarded, moved.Received, total.Resent
 	if info, ok := b.collector.Session(); ok {
 		st.Waiting, st.UnderWay, st.WaitingBytes = info.Queued+info.Inflight, info.Inflight, info.QueuedBytes
+		st.WaitingMaximum, st.WaitingBytesMaximum = info.QueuedMaximum, info.QueuedBytesMaximum
 	}
 	if c != nil {
 		st.EmptyPlaceholders = c.emptyPlaceholders()

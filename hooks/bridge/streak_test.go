@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,7 +49,7 @@ func TestTargetRefusesEverything(t *testing.T) {
 					expectWaiting := func() {
 						t.Helper()
 						pass(time.Minute)
-						if st := b.Status(); st.Discarded != 0 || (st.Refused == 0) != (limits.MaximumBytes == 10) || st.Waiting == 0 || st.Refused+st.Waiting != sent ||
+						if st := b.Status(); st.Discarded != 0 || st.Refused == 0 || st.Waiting == 0 || st.Refused+st.Waiting != sent ||
 							!st.Connected || !st.Refusing || !strings.Contains(st.LastError, "the dead-letter queue is full") || !strings.Contains(st.LastError, "too hot") {
 							t.Fatalf("%+v", st)
 						}
@@ -106,16 +107,42 @@ func (d *slowDisk) Apply(b *kv.Batch, sync bool) error {
 	return d.KV.Apply(b, sync)
 }
 
-// Runs of bad messages that are longer than the dead-letter queue do not stop a target that accepts others.
-func TestRunsOfRefusalsDoNotBlock(t *testing.T) {
+// By default, no number of bad messages stops a target that accepts others, and none is lost. But a target that then
+// refuses everything gets the rest without a resend.
+func TestLargeDeadLetterQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: refusingAllButGood(), Refused: bridge.RefusedOptions{MaximumMessages: 10}})
-		publishEach(t, mqtttest.NewServer(t, b), strings.Repeat(strings.Repeat("bad ", 35)+"good ", 3))
-		pass(time.Hour)
-		if st := b.Status(); st.Forwarded != 3 || st.Waiting != 0 || st.Refused != 10 || st.Discarded != 95 || st.Refusing {
-			t.Errorf("%+v", st)
+		const large = 10_000
+		var repaired atomic.Bool
+		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: bridge.Deliver(func(_ context.Context, m *bridge.Message) error {
+			switch {
+			case string(m.Payload) == "good" || repaired.Load():
+				return nil
+			case string(m.Payload) == "malformed":
+				return bridge.Malformed(bridge.ErrNoJSON)
+			}
+			return bridge.Refuse(errors.New("too hot"))
+		})})
+		s := mqtttest.NewServer(t, b)
+		expect := func(payload string, qos byte, n int, want string) {
+			t.Helper()
+			for range n {
+				if err := s.Publish("t", []byte(payload), false, qos); err != nil {
+					t.Fatal(err)
+				}
+			}
+			pass(10 * time.Second)
+			st := b.Status()
+			if got := fmt.Sprintf("%d forwarded, %d more dead, %d discarded, %d queued", st.Forwarded, st.Refused-large, st.Discarded, st.Waiting); got != want {
+				t.Fatalf("after %d times %s: %s; want %s", n, payload, got, want)
+			}
 		}
+		expect("malformed", 1, large+200, "0 forwarded, 200 more dead, 0 discarded, 0 queued")
+		expect("malformed", 0, 7, "0 forwarded, 200 more dead, 7 discarded, 0 queued")
+		expect("good", 1, 1, "1 forwarded, 200 more dead, 7 discarded, 0 queued")
+		expect("bad", 1, 130, "1 forwarded, 300 more dead, 7 discarded, 30 queued")
+		repaired.Store(true)
+		expect("good", 1, 1, "32 forwarded, 300 more dead, 7 discarded, 0 queued")
 	})
 }
 
@@ -128,55 +155,28 @@ func refusingAllButGood() bridge.Target {
 	})
 }
 
-// Malformed messages neither block others nor evict what the target has refused, however many there are.
-func TestMalformedMessagesBlockNothing(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		to := bridge.Deliver(func(_ context.Context, m *bridge.Message) error {
-			switch string(m.Payload) {
-			case "refused":
-				return bridge.Refuse(errors.New("too hot"))
-			case "malformed":
-				return bridge.Malformed(bridge.ErrNoJSON)
-			}
-			return nil
-		})
-		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: to, Window: 20, Refused: bridge.RefusedOptions{MaximumMessages: 5}})
-		s := mqtttest.NewServerWith(t, nil, b)
-		faulty := dial(t, s, "faulty")
-		faulty.Publish("t", "refused", 1, false)
-		for range 300 {
-			faulty.Publish("t", "malformed", 1, false)
-		}
-		dial(t, s, "healthy").Publish("t", "good", 1, false)
-		pass(time.Second)
-		if st := b.Status(); st.Forwarded != 1 || st.Waiting != 0 || st.Refused != 5 || st.Discarded != 296 || st.Refusing {
-			t.Errorf("%+v", st)
-		}
-		var oldest string
-		if err := b.Refused(0, func(r *bridge.Refused) bool { oldest = string(r.Message.Payload); return false }); err != nil || oldest != "refused" {
-			t.Errorf("the oldest dead letter is %q: %v", oldest, err)
-		}
-	})
-}
-
-// A message that is malformed for one of several targets still waits for another that refuses everything.
+// A message is discarded only if it has QoS 0, and is malformed for all of several targets.
 func TestMalformedForOneTargetOnly(t *testing.T) {
 	t.Parallel()
 	malformed, refused := bridge.Malformed(bridge.ErrNoJSON), bridge.Refuse(errors.New("too hot"))
 	for name, tc := range map[string]struct {
 		result  error
+		qos     byte
 		waiting int
 	}{
-		"malformed first":    {errors.Join(malformed, refused), 3},
-		"refused first":      {errors.Join(refused, malformed), 3},
-		"malformed for both": {errors.Join(malformed, malformed), 0},
+		"malformed first":    {errors.Join(malformed, refused), 0, 3},
+		"refused first":      {errors.Join(refused, malformed), 0, 3},
+		"malformed for both": {errors.Join(malformed, malformed), 0, 0},
+		"acknowledged":       {errors.Join(malformed, malformed), 1, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: &target{refuse: tc.result}, Refused: bridge.RefusedOptions{MaximumMessages: 5}})
-				publishEach(t, mqtttest.NewServer(t, b), strings.Repeat("bad ", 8))
+				c := dial(t, mqtttest.NewServer(t, b), "device")
+				for range 8 {
+					c.Publish("t", "bad", tc.qos, false)
+				}
 				pass(time.Minute)
 				if st := b.Status(); st.Refused != 5 || st.Waiting != tc.waiting || int(st.Discarded) != 3-tc.waiting {
 					t.Errorf("%+v", st)

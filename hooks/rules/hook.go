@@ -50,8 +50,8 @@ type HookOptions struct {
 	TargetID string
 	// Observer, if not nil, is notified whether each message meets the condition. It is not called with a Window.
 	Observer Observer
-	// Queue sets the limits of the queue for the target. Its Filters and Choose are ignored. Its QueuePolicy
-	// must not be RejectPublish, which would also reject messages that do not pass the rule.
+	// Queue sets the limits of the queue for the target. Its Filters, Choose and Ready are ignored. By default,
+	// a full queue rejects the QoS 1 and 2 messages that match Filters, whether or not they would pass the rule.
 	Queue mqtt.CollectorOptions
 	// Refused configures the dead-letter queue, which holds the messages that the target rejects.
 	Refused bridge.RefusedOptions
@@ -126,8 +126,8 @@ func NewHook(o HookOptions) (*Hook, error) {
 func (o *HookOptions) Rule() (*Rule, error) { return newRule(o) }
 
 func (h *Hook) prepare(o *HookOptions) (*instance, error) {
-	if o.Queue.QueuePolicy == mqtt.RejectPublish {
-		return nil, &Mistake{"queue.policy", errors.New("a rule's queue cannot reject publishers; use a policy that drops the newest or the oldest message")}
+	if o.Queue.QueuePolicy == mqtt.RejectPublish && o.outcomes() != 0 {
+		return nil, &Mistake{"queue.policy", errors.New("an outcome has no publisher to reject; use a policy that drops the newest or the oldest message")}
 	}
 	rule, err := newRule(o)
 	if err != nil {
@@ -154,10 +154,26 @@ func (h *Hook) prepare(o *HookOptions) (*instance, error) {
 func (h *Hook) bridge(o *HookOptions, w *instance) bridge.Options {
 	queue := o.Queue
 	queue.Choose, queue.Shortcut, queue.Outcomes, queue.Observers = w.choose, nil, o.outcomes(), o.Observers
+	if queue.Ready = nil; len(w.rule.tables) > 0 {
+		queue.Ready = func() bool { return w.missingTable() == "" }
+	}
 	if p, ok := o.Target.(*Publisher); ok {
 		queue.Shortcut = h.shortcut(p)
 	}
 	return bridge.Options{Name: NamePrefix + h.name, Filters: w.rule.filters(o.Filters), Target: o.Target, Queue: queue, Refused: o.Refused, Logger: h.log}
+}
+
+// MissingTable returns the name of a lookup table that the rule needs and that has not been loaded, or "". Until it has
+// been, the server rejects the QoS 1 and 2 messages that match the rule's filters, so that none is skipped.
+func (h *Hook) MissingTable() string { return h.current.Load().missingTable() }
+
+func (w *instance) missingTable() (first string) {
+	for name := range w.rule.tables {
+		if w.sources.Loaded != nil && !w.sources.Loaded(name) && (first == "" || name < first) {
+			first = name
+		}
+	}
+	return first
 }
 
 // sameRule reports whether o describes the same rule, regardless of its target.

@@ -205,10 +205,9 @@ func (x *looking) Open(bridge.Link) error {
 	return x.err
 }
 
-// A full queue would refuse publishers also what the rule does not take.
-func TestNoRejectPublish(t *testing.T) {
+func TestOutcomeCannotBeRejected(t *testing.T) {
 	t.Parallel()
-	o := rules.HookOptions{Name: "r", Filters: []string{"a"}, Target: &taking{}}
+	o := rules.HookOptions{Name: "r", Filters: []string{"a"}, Events: []string{"dropped"}, Target: &taking{}}
 	o.Queue.QueuePolicy = mqtt.RejectPublish
 	if _, err := rules.NewHook(o); err == nil || !strings.Contains(err.Error(), "queue.policy: ") {
 		t.Error(err)

@@ -24,6 +24,8 @@ type Sources struct {
 	// LookupValue, if it is not nil, is called instead of Lookup when the key is a number or a Boolean, which
 	// it gets as JSON. It is for tables that may write the number 2.5 as 2.50 or 2,5.
 	LookupValue func(table, key string) ([]byte, error)
+	// Loaded reports whether a table can be looked up; see Hook.MissingTable.
+	Loaded func(table string) bool
 	// Decode returns a payload in a binary format as JSON, and any other as it is.
 	Decode func(topic, contentType string, payload []byte) ([]byte, error)
 	// DecodeAt, if it is not nil, is called instead of Decode, with the time at which the broker received the

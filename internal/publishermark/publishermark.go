@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	routeProperty = "linnet-route"
-	rulePrefix    = "linnet:bridge:rule:"
+	// RouteProperty is the User Property with a message's route.
+	RouteProperty = "linnet-route"
+
+	rulePrefix = "linnet:bridge:rule:"
 	// markPrefix has a colon, so that no release counts the mark as a hop.
 	markPrefix   = "by:"
 	tenantPrefix = "for:"
@@ -44,7 +46,7 @@ func FindTenant(user []packets.UserProperty) string {
 // findLast returns the last mark with a prefix, or "" if there is none or a tenant has sent it.
 func findLast(user []packets.UserProperty, prefix string) (found string) {
 	for _, u := range user {
-		if u.Key != routeProperty {
+		if u.Key != RouteProperty {
 			continue
 		}
 		for mark := range strings.FieldsSeq(u.Value) {

@@ -31,7 +31,7 @@ func (all bridges) List() []apitypes.Bridge {
 		s, o := b.Status(), b.Options()
 		list = append(list, apitypes.Bridge{
 			Name: s.Name, Target: cmp.Or(targetKinds[fmt.Sprintf("%T", o.Target)], "custom"), Connected: s.Connected, Since: s.Since, Paused: s.Paused,
-			Waiting: s.Waiting, WaitingMaximum: o.Queue.MaximumMessages, WaitingBytes: s.WaitingBytes, WaitingBytesMaximum: o.Queue.MaximumBytes,
+			Waiting: s.Waiting, WaitingMaximum: s.WaitingMaximum, WaitingBytes: s.WaitingBytes, WaitingBytesMaximum: s.WaitingBytesMaximum,
 			Inflight: s.UnderWay, Oldest: s.Oldest, Forwarded: s.Forwarded, Received: s.Received, Dropped: s.TotalDropped, Refused: s.Refused,
 			Degraded: s.Degraded, Refusing: s.Refusing, LastError: s.LastError, LastErrorAt: s.LastErrorAt, RetainedSync: s.RetainedSync,
 			Looped: ruleview.Looped(s.Looped), TotalForwarded: s.TotalForwarded, TotalReceived: s.TotalReceived, Resent: s.TotalResent,

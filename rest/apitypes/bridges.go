@@ -18,7 +18,7 @@ type Bridge struct {
 	Filters   []string `json:"filters,omitempty" nullable:"false" doc:"The local topic filters whose messages the bridge forwards or receives."`
 
 	Waiting             int       `json:"waiting" doc:"The number of messages queued for the target."`
-	WaitingMaximum      int       `json:"waiting_maximum"`
+	WaitingMaximum      int       `json:"waiting_maximum" doc:"2147483647 if only the size is limited."`
 	WaitingBytes        int64     `json:"waiting_bytes" doc:"The size of the queued messages, excluding those in flight."`
 	WaitingBytesMaximum int64     `json:"waiting_bytes_maximum"`
 	Inflight            int       `json:"inflight" doc:"Queued messages that have been sent but not yet acknowledged."`
@@ -52,7 +52,7 @@ type RefusedCount struct {
 	Name      string `json:"name" doc:"The bridge name. Rules appear as rule:NAME, consumer groups as consumers:NAME, and webhook names start with webhook-."`
 	Messages  int    `json:"messages" doc:"The number of messages in the dead-letter queue."`
 	Bytes     int64  `json:"bytes" doc:"The total size of those messages."`
-	Discarded int64  `json:"discarded" doc:"Messages discarded because the dead-letter queue was full. The count survives a restart."`
+	Discarded int64  `json:"discarded" doc:"QoS 0 messages discarded because the dead-letter queue was full. The count survives a restart."`
 	Removed   bool   `json:"removed,omitzero" doc:"The bridge no longer runs here. Its messages can be read and deleted, but not resent."`
 }
 

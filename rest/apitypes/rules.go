@@ -42,7 +42,7 @@ type Rule struct {
 	Keys           int64            `json:"keys,omitempty" doc:"The number of topics, or values of per, for which the rule has state."`
 	Forwarded      int64            `json:"forwarded" doc:"Messages delivered to the rule's targets."`
 	Waiting        int              `json:"waiting" doc:"Messages queued for the rule's targets."`
-	WaitingMaximum int              `json:"waiting_maximum"`
+	WaitingMaximum int              `json:"waiting_maximum" doc:"2147483647 if only the size is limited."`
 	Oldest         time.Time        `json:"oldest,omitzero" doc:"When the oldest queued message arrived. Omitted if the queue is empty or the time is unknown."`
 	Dropped        map[string]int64 `json:"dropped" nullable:"false" doc:"Messages dropped before reaching the rule's targets, by reason. The counts survive a restart."`
 	Connected      bool             `json:"connected" doc:"Whether the rule's targets are reachable."`

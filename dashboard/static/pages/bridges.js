@@ -147,7 +147,7 @@ function card({ may }, name, refresh) {
         !!b.addresses && ['Address', lines(b.addresses)],
         !!b.filters && ['Topics', lines(b.filters)],
         ['Status', h('span', { class: b.paused ? 'warn' : working(b) ? 'good' : 'bad' }, standing(b))],
-        ['Queued', gauge('Queued', b.waiting, b.waiting_maximum, count)],
+        ['Queued', gauge('Queued', b.waiting, b.waiting_maximum < 2 ** 31 - 1 ? b.waiting_maximum : 0, count)],
         b.waiting_bytes > 0 && ['Queue size', gauge('Queue size', b.waiting_bytes, b.waiting_bytes_maximum, bytes)],
         b.waiting > 0 && !!b.oldest && ['Oldest message', ago(b.oldest)],
         ['Forwarded', flow('forwarded')],

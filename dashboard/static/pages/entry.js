@@ -68,7 +68,7 @@ export const bridge = (view) => entryPage(view, bridges, (file, written) => {
 /** @param {import('../main.js').View} view */
 export const messageHistory = (view) => entryPage(view, histories, (file, written) => {
   const test = testCard(histories, written?.name, 'Test settings', 'Checks the settings, and warns about overlapping filters and lower retention limits. Nothing is saved.');
-  const example = `name: sensors\nfilters: [${JSON.stringify(view.query.get('filter') ?? 'sensors/#')}]\nkeep:\n  age: 7d\n  bytes: 1GiB\n`;
+  const example = `name: sensors\nfilters: [${JSON.stringify(view.query.get('filter') ?? 'sensors/#')}]\nkeep:\n  age: 7d\n`;
   const editor = entryEditor({ list: histories, file, written, example, signal: view.signal, layout: {}, changed: test.clear });
   return h('div', { class: 'split even' }, editor.card({
     save: h('button', { type: 'button', class: 'main', onclick: () => editor.save() }, 'Save'),
@@ -79,7 +79,7 @@ export const messageHistory = (view) => entryPage(view, histories, (file, writte
 /** @param {import('../main.js').View} view */
 export const consumerGroup = (view) => entryPage(view, consumers, (file, written) => {
   const test = testCard(consumers, written?.name, 'Test settings', 'Checks the settings, and warns if the group would start empty or lose messages. Nothing is saved.');
-  const example = `name: ingest\nfilter: ${JSON.stringify(view.query.get('filter') ?? 'sensors/#')}\norder: topic\nupgrade_qos: true\nqueue:\n  maximum_bytes: 1GiB\n`;
+  const example = `name: ingest\nfilter: ${JSON.stringify(view.query.get('filter') ?? 'sensors/#')}\norder: topic\nupgrade_qos: true\n`;
   const editor = entryEditor({ list: consumers, file, written, example, signal: view.signal, layout: {}, changed: test.clear });
   return h('div', { class: 'split even' }, editor.card({
     save: h('button', { type: 'button', class: 'main', onclick: () => editor.save() }, 'Save'),

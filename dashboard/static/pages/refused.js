@@ -80,7 +80,7 @@ export function refusedCard({ may, signal }, name, refresh) {
     async update(c) {
       kept = c.messages;
       all.hidden = kept === 0;
-      amount.textContent = `${counted(kept, 'message')} stored, ${bytes(c.bytes)}.${c.discarded ? ` ${count(c.discarded)} discarded because the queue was full.` : ''}`;
+      amount.textContent = `${counted(kept, 'message')} stored, ${bytes(c.bytes)}.${c.discarded ? ` ${count(c.discarded)} with QoS 0 discarded because the queue was full.` : ''}`;
       resendAll.hidden = Boolean(c.removed);
       if (c.removed) amount.append(' This bridge or rule was removed. To resend the messages, add it again.');
       if (!may('read')) return;

@@ -130,7 +130,7 @@ function card(name, load) {
       say(figures.failed, count(r.failed));
       figures.failed.className = r.failed > 0 ? 'bad' : '';
       became.update([
-        r.waiting > 0 && ['Queued', gauge('Queued', r.waiting, r.waiting_maximum, count)],
+        r.waiting > 0 && ['Queued', gauge('Queued', r.waiting, r.waiting_maximum < 2 ** 31 - 1 ? r.waiting_maximum : 0, count)],
         r.waiting > 0 && !!r.oldest && ['Oldest message', ago(r.oldest)],
         !!r.keys && ['Keys in memory', count(r.keys)],
         !!r.limited && ['Limit reached', h('span', { class: 'bad' }, counted(r.limited, 'message'))],

@@ -49,7 +49,8 @@ const (
 // isFull reports whether a message with the given time needs a new segment.
 func (h *History) isFull(seg *segment, time Time) bool {
 	c := h.config.Load()
-	return seg.messages >= segmentMessages || seg.bytes >= min(segmentBytes, c.MaximumBytes/minimumSegments) ||
+	return seg.messages >= segmentMessages || seg.bytes >= segmentBytes ||
+		c.MaximumBytes > 0 && seg.bytes >= c.MaximumBytes/minimumSegments ||
 		c.MaximumAge > 0 && int64(time-seg.began) >= c.MaximumAge.Microseconds()/minimumSegments
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -23,6 +24,9 @@ const (
 func (hs *Set) Run() {
 	ticker := time.NewTicker(trimInterval)
 	defer ticker.Stop()
+	for _, h := range hs.configured() {
+		h.recount()
+	}
 	if err := hs.countLoaded(context.Background()); err != nil && !errors.Is(err, hs.opts.ErrClosed) {
 		hs.opts.Log.Warn("cannot read message history; tenants' usage is too low until the next restart", "err", err)
 	}
@@ -47,6 +51,7 @@ func (h *History) maintain(ctx context.Context) error {
 		return err
 	}
 	defer func() { <-hs.writeSlot }()
+	defer h.recount()
 	if err := h.trim(ctx); err != nil {
 		return err
 	}
@@ -85,8 +90,8 @@ func (h *History) trim(ctx context.Context) error {
 	for _, seg := range h.segments {
 		bytes += seg.bytes
 	}
-	n := 0
-	for ; n < len(segments) && (bytes > h.config.Load().MaximumBytes || segments[n].latest <= expired); n++ {
+	n, limit := 0, cmp.Or(h.config.Load().MaximumBytes, math.MaxInt64)
+	for ; n < len(segments) && (bytes > limit || segments[n].latest <= expired); n++ {
 		bytes -= segments[n].bytes
 	}
 	hs.mu.Unlock()
@@ -285,6 +290,7 @@ func (hs *Set) Delete(ctx context.Context, filter string) (deleted int64, err er
 	hs.mu.Unlock()
 	for _, h := range all {
 		n, err := h.remove(ctx, filter, func(r *storedMessage) bool { return topics.Match(filter, r.topic) })
+		h.recount()
 		if deleted += n; err != nil {
 			return deleted, err
 		}

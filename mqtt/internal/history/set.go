@@ -39,7 +39,7 @@ type Options struct {
 	CountUsage bool
 }
 
-// Config has the fields of mqtt.MessageHistory, which documents them. MaximumBytes must be set.
+// Config has the fields of mqtt.MessageHistory, which documents them. A MaximumBytes of 0 means no limit.
 type Config struct {
 	Name            string
 	Filters         []string
@@ -91,6 +91,9 @@ type History struct {
 	segments []*segment  // sorted by first
 	open     [2]*segment // the segments that accept messages, or nil: one for on-time messages, one for late ones
 	appended int64
+
+	size      atomic.Int64 // the bytes of its segments, or a little more until the next maintenance
+	warnAfter atomic.Int64 // the earliest clock.Instant for the next warning
 
 	// Used only by the maintenance goroutine.
 	compactedAt  int64         // value of appended at the last compaction; -1 before the first
@@ -149,6 +152,28 @@ func (hs *Set) Match(topic string) *History {
 	return nil
 }
 
+// UnlimitedSize returns the size of the history's records, and whether it lacks a limit for that. It takes no lock.
+func (h *History) UnlimitedSize() (bytes int64, isUnlimited bool) {
+	return h.size.Load(), h.config.Load().MaximumBytes == 0
+}
+
+// recount updates the size after segments were loaded or messages deleted.
+func (h *History) recount() {
+	h.owner.mu.Lock()
+	defer h.owner.mu.Unlock()
+	var bytes int64
+	for _, seg := range h.segments {
+		bytes += seg.bytes
+	}
+	h.size.Store(bytes)
+}
+
+// MayWarn returns true at most once a minute, for a warning that each message could cause.
+func (h *History) MayWarn() bool {
+	next := h.warnAfter.Load()
+	return int64(h.owner.opts.Clock.Now()) >= next && h.warnAfter.CompareAndSwap(next, int64(h.owner.opts.Clock.After(time.Minute)))
+}
+
 // Record is an encoded message that has its place in a history.
 type Record struct {
 	Key       string
@@ -177,6 +202,7 @@ func (h *History) allocate(topic string, size int64, corrected Time) (seg, at, p
 	published = min(hs.last, cmp.Or(corrected, maxTime))
 	open := h.segmentLocked(hs.last, published)
 	open.count(hs.last, published, size)
+	h.size.Add(size)
 	hs.usage.Add(topic, size)
 	return open.first, hs.last, published
 }

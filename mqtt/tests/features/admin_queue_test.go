@@ -55,7 +55,7 @@ func TestListAndPurgeQueue(t *testing.T) {
 			if n := sc.Stats().Dropped["purged"]; n != 3 {
 				t.Errorf("%d purged messages are counted, want 3", n)
 			}
-			for _, invalid := range [][2]string{{"nobody", ""}, {"linnet:outcomes", ""}, {"d", "a/#/b"}, {"d", "$share/g/job"}} {
+			for _, invalid := range [][2]string{{"nobody", ""}, {"d", "a/#/b"}, {"d", "$share/g/job"}} {
 				if _, err := sc.PurgeQueue(t.Context(), invalid[0], invalid[1]); err == nil {
 					t.Errorf("the purge %q is accepted", invalid)
 				}

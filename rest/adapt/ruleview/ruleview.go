@@ -42,7 +42,7 @@ func (r *Rule) State(h *rules.Hook) apitypes.Rule {
 		Silence: int64(r.Silence.Seconds()), To: []apitypes.RuleTarget{},
 		Window: int64(o.Window.Seconds()), Every: int64(o.Every.Seconds()), Per: o.Per, Watch: o.Watch, Observers: o.Observers,
 		Matched: decided.Matched, Passed: decided.Passed, Failed: decided.Failed, Limited: decided.Limited, Keys: decided.Keys,
-		Forwarded: sent.Forwarded, Waiting: sent.Waiting, WaitingMaximum: o.Queue.MaximumMessages, Oldest: sent.Oldest, Dropped: sent.TotalDropped,
+		Forwarded: sent.Forwarded, Waiting: sent.Waiting, WaitingMaximum: sent.WaitingMaximum, Oldest: sent.Oldest, Dropped: sent.TotalDropped,
 		Connected: sent.Connected, Paused: sent.Paused, Refusing: sent.Refusing, LastError: sent.LastError, LastErrorAt: sent.LastErrorAt, Recent: []apitypes.RuleOutcome{},
 	}
 	one.Looped = Looped(sent.Looped)

@@ -29,9 +29,9 @@ type Bridge struct {
 
 // BridgeQueue limits the queue for the target of a bridge.
 type BridgeQueue struct {
-	MaximumMessages int
-	MaximumBytes    int64
-	Policy          string
+	MaximumMessages int    // 0: no limit
+	MaximumBytes    int64  // 0: only the space in the store
+	Policy          string // "": see DeclaredPolicy
 	QoS0            bool
 }
 
@@ -104,17 +104,37 @@ func (ks Keys) files() (files []string) {
 
 func (q *BridgeQueue) keys() Keys {
 	return Keys{
-		{"maximum_messages", Number(&q.MaximumMessages, 1_000_000, 1, math.MaxInt32), "Maximum number of queued messages."},
-		{"maximum_bytes", Size(&q.MaximumBytes, 1<<30, 1<<10, math.MaxInt64), "Maximum total size of the queued messages."},
-		{
-			"policy", Choice(&q.Policy, "drop_oldest", "drop_newest", "drop_oldest", "reject_publish"),
-			"Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest message. reject_publish: refuse the message before " +
-				"it is delivered to any subscriber.",
-		},
+		{"maximum_messages", or(Number(&q.MaximumMessages, 0, 1, math.MaxInt32), &q.MaximumMessages, None).defaulting(None), "Maximum number of queued messages."},
+		{"maximum_bytes", or(Size(&q.MaximumBytes, 0, 1<<10, math.MaxInt64), &q.MaximumBytes, "auto").defaulting("auto"), "Maximum total size of the queued messages. " + autoBytesDoc},
+		declaredPolicyKey(&q.Policy),
 		{"qos0_messages", Boolean(&q.QoS0, true), "Queue QoS 0 messages in the same way as QoS 1 messages. If false, they are forwarded only while " +
 			"the target is accepting messages."},
 	}
 }
+
+const autoBytesDoc = "With auto, the queue is full when it is larger than both 64 MiB and the space that is left in the store."
+
+// declaredPolicyKey is the policy of a bridge, rule or consumer group.
+func declaredPolicyKey(p *string) Key {
+	choice := Choice(p, "", "drop_newest", "drop_oldest", "reject_publish")
+	return Key{
+		"policy", choice.orZero("auto", func() bool { return *p == "" }, func() { *p = "" }).defaulting("auto"),
+		"Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest message. reject_publish: refuse the message before " +
+			"it is delivered to any subscriber. auto: drop_oldest if a maximum size or number is set, otherwise reject_publish.",
+	}
+}
+
+// DeclaredPolicy resolves the policy auto of a bridge, rule or consumer group. It returns "" for the broker's default,
+// which refuses publishers.
+func DeclaredPolicy(policy string, hasLimit bool) string {
+	if policy == "" && hasLimit {
+		return "drop_oldest"
+	}
+	return policy
+}
+
+// HasLimit reports whether a maximum size or number is set.
+func (q *BridgeQueue) HasLimit() bool { return q.MaximumMessages > 0 || q.MaximumBytes > 0 }
 
 // ClientEvents are the client events that a bridge forwards besides messages.
 var ClientEvents = []string{"connected", "disconnected", "subscribed", "unsubscribed"}

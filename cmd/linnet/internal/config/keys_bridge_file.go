@@ -36,7 +36,10 @@ func (f *BridgeFile) keys() Keys {
 		},
 		{"maximum_size", Size(&f.MaximumSize, 100<<20, 1<<10, math.MaxInt64), "Size at which a new file is started."},
 		{"maximum_age", Duration(&f.MaximumAge, day, time.Minute, 365*day, 1), "Age at which a new file is started."},
-		{"maximum_files", Number(&f.MaximumFiles, 30, 1, 1_000_000), "Maximum number of files to keep per name. The oldest files are deleted."},
+		{
+			"maximum_files", or(Number(&f.MaximumFiles, 0, 1, 1_000_000), &f.MaximumFiles, None).defaulting(None),
+			"Maximum number of files to keep per name. The oldest files are deleted.",
+		},
 		{"maximum_names", Number(&f.MaximumNames, 1000, 1, 1_000_000), "Maximum number of distinct names. Messages that would exceed the limit are dead-lettered."},
 	}
 }

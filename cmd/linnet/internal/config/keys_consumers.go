@@ -56,16 +56,15 @@ func (g *ConsumerGroup) keys() Keys {
 			"Tenant whose clients are the workers. The filter is then relative to its topics, and the queue counts against its quotas.",
 		},
 		{"queue", Group(Keys{
-			{"maximum_bytes", Size(&g.MaximumBytes, 1<<30, 1<<10, 1<<50), "Maximum total size of the messages. Each counts as its topic, payload and properties plus 128 bytes."},
+			{
+				"maximum_bytes", or(Size(&g.MaximumBytes, 0, 1<<10, 1<<50), &g.MaximumBytes, "auto").defaulting("auto"),
+				"Maximum total size of the messages. Each counts as its topic, payload and properties plus 128 bytes. " + autoBytesDoc,
+			},
 			{
 				"maximum_age", or(Duration(&g.MaximumAge, 0, time.Second, 3650*day, time.Second), &g.MaximumAge, "none").defaulting("none"),
 				"Maximum time that a message stays queued.",
 			},
-			{
-				"policy", Choice(&g.Policy, "drop_oldest", "drop_newest", "drop_oldest", "reject_publish"),
-				"Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest message. reject_publish: refuse the message before " +
-					"it is delivered to any subscriber.",
-			},
+			declaredPolicyKey(&g.Policy),
 		}), "Limits on the messages that no worker has acknowledged. The limits under queues do not apply."},
 		{"refused", Group(Keys{
 			{"tries", Number(&g.Tries, 5, 3, 1000), "Number of workers that can disconnect or time out with a message before it is dead-lettered. Failures during an outage do not count."},
@@ -87,7 +86,8 @@ func (g *ConsumerGroup) keys() Keys {
 func (g *ConsumerGroup) Options() mqtt.ConsumerGroupOptions {
 	return mqtt.ConsumerGroupOptions{
 		Filter: g.Filter, Tenant: g.Tenant, Order: consumerOrders[g.Order], AckTimeout: cmp.Or(g.AckTimeout, -1),
-		MaximumBytes: g.MaximumBytes, MaximumAge: g.MaximumAge, QueuePolicy: QueuePolicies[g.Policy], MaximumAttempts: g.Tries,
+		MaximumBytes: g.MaximumBytes, MaximumAge: g.MaximumAge, MaximumAttempts: g.Tries,
+		QueuePolicy:        QueuePolicies[DeclaredPolicy(g.Policy, g.MaximumBytes > 0)],
 		DeadLetterBlocking: g.Blocking == "dead_letter", UpgradeQoS: g.UpgradeQoS, KeepQueue: true,
 	}
 }

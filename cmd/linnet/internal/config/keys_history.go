@@ -12,8 +12,8 @@ type MessageHistory struct {
 	Name     string
 	Filters  []string
 	Age      time.Duration // 0: no limit
-	Bytes    int64
-	Messages int // of each topic; 0: no limit
+	Bytes    int64         // 0: see mqtt.MessageHistory
+	Messages int           // of each topic; 0: no limit
 }
 
 func (h *MessageHistory) keys() Keys {
@@ -28,7 +28,11 @@ func (h *MessageHistory) keys() Keys {
 		},
 		{"keep", Group(Keys{
 			{"age", or(Duration(&h.Age, 0, time.Second, 36500*day, time.Second), &h.Age, "none").defaulting("none"), "Maximum age of a message."},
-			{"bytes", Size(&h.Bytes, 1<<30, 64<<10, 1<<50), "Maximum total size, before compression by the store. The oldest messages are deleted first."},
+			{
+				"bytes", or(Size(&h.Bytes, 0, 64<<10, 1<<50), &h.Bytes, "auto").defaulting("auto"),
+				"Maximum total size, before compression by the store. The oldest messages are deleted first. With auto, it is 1 GiB if no other limit is set. " +
+					"Otherwise nothing is deleted for its size, and publishers are refused when the history runs out of space.",
+			},
 			{"messages", or(Number(&h.Messages, 0, 1, math.MaxInt32), &h.Messages, "none").defaulting("none"), "Maximum number of messages per topic."},
 		}), "Retention limits. All of them apply."},
 	}

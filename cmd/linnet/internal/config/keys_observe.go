@@ -31,7 +31,10 @@ func (w *Webhook) keys() Keys {
 	return append(
 		ks,
 		w.TLS.verifiedKey("TLS settings for an https URL."),
-		Key{"queue_size", Number(&w.QueueSize, 10_000, 1, 10_000_000), "Maximum number of queued events. Additional events are dropped and counted."},
+		Key{
+			"queue_size", or(Number(&w.QueueSize, 0, 1, 10_000_000), &w.QueueSize, None).defaulting(None),
+			"Maximum number of queued events. Additional events are dropped and counted. With none, publishers are refused when the queue runs out of space.",
+		},
 		Key{"batch_size", Number(&w.BatchSize, 100, 1, 100_000), "Maximum number of events per request."},
 		Key{"batch_delay", Duration(&w.BatchDelay, 100*time.Millisecond, time.Millisecond, time.Minute, 1), "Maximum time to wait for a batch to fill."},
 		Key{"attempts", Number(&w.Attempts, 8, 1, 1000), "Number of times a failing event is sent before it is dead-lettered. Events stay queued " +

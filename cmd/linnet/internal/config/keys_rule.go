@@ -168,22 +168,9 @@ func (r *Rule) buildKeys() Keys {
 			"separate_queues", Boolean(&r.SeparateQueues, false),
 			"Give each bridge target its own queue and dead-letter queue, named rule:RULE:BRIDGE, so that one that is down does not hold up the others. Recommended for several targets.",
 		},
-		{"queue", Group(r.queue()), "Limits on the messages queued while a target is slow or unreachable."},
+		{"queue", Group(r.Queue.keys()), "Limits on the messages queued while a target is slow or unreachable."},
 		{"refused", Group(r.Refused.keys()), "Dead-letter queue for messages that a target refuses. See docs/guides/bridges.md."},
 	}
-}
-
-// queue is like a bridge's, but publishers are not refused when it is full: that would also
-// refuse messages that the rule does not take.
-func (r *Rule) queue() Keys {
-	all := r.Queue.keys()
-	for i := range all {
-		if k := &all[i]; k.Name == "policy" {
-			k.Value = Choice(&r.Queue.Policy, "drop_oldest", "drop_newest", "drop_oldest")
-			k.doc = "Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest message."
-		}
-	}
-	return all
 }
 
 func (t *RuleTarget) keys() Keys {

@@ -78,7 +78,7 @@ func prepareServer(p *plan) startFunc {
 				}}, nil
 			},
 			alarms: []alarms.Source{
-				alarms.Memory(b.Server), alarms.Connections(b.Server), alarms.Clients(b.Server), alarms.SlowSubscribers(b.Server, lag),
+				alarms.Histories(b.Server), alarms.Memory(b.Server), alarms.Connections(b.Server), alarms.Clients(b.Server), alarms.SlowSubscribers(b.Server, lag),
 				alarms.Queues(b.Server), alarms.Losses(b.Stats), alarms.TenantLosses(b.Tenants()), alarms.Delayed(b.DelayedStats),
 				alarms.MemberQueues(b.Server),
 			},

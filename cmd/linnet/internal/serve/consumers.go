@@ -67,7 +67,7 @@ func consumerChangeWarnings(old, g *config.ConsumerGroup) (all []string) {
 	if !topics.Covers(g.Filter, old.Filter) {
 		all = append(all, apitypes.NarrowerFilterWarning)
 	}
-	if isLower(g.MaximumAge, old.MaximumAge) || (isLower(g.MaximumBytes, old.MaximumBytes) && g.Policy == "drop_oldest") {
+	if isLower(g.MaximumAge, old.MaximumAge) || (isLower(g.MaximumBytes, old.MaximumBytes) && config.DeclaredPolicy(g.Policy, true) == "drop_oldest") {
 		all = append(all, apitypes.LowerRetentionWarning)
 	}
 	return all

@@ -7,6 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
@@ -77,7 +78,7 @@ func historyWarnings(current, next []config.MessageHistory, i int) (all []string
 		}
 	}
 	for _, old := range current {
-		if old.Name == h.Name && (isLower(h.Age, old.Age) || isLower(h.Bytes, old.Bytes) || isLower(h.Messages, old.Messages)) {
+		if old.Name == h.Name && (isLower(h.Age, old.Age) || isLower(historyBytes(h), historyBytes(&old)) || isLower(h.Messages, old.Messages)) {
 			all = append(all, apitypes.LowerRetentionWarning)
 		}
 	}
@@ -87,4 +88,9 @@ func historyWarnings(current, next []config.MessageHistory, i int) (all []string
 // isLower compares two limits, of which 0 means unlimited.
 func isLower[T ~int | ~int64](limit, before T) bool {
 	return limit > 0 && (before == 0 || limit < before)
+}
+
+// historyBytes returns the size at which a history deletes messages, or 0.
+func historyBytes(h *config.MessageHistory) int64 {
+	return mqtt.MessageHistory{MaximumAge: h.Age, MaximumBytes: h.Bytes, MaximumMessages: h.Messages}.SizeLimit()
 }

@@ -42,11 +42,13 @@ func (m *queuedEntry) cells() []string {
 	return []string{m.Topic, digits(m.QoS), state, age, expires, payload}
 }
 
+const internalQueueHelp = "\nFor the queue of a bridge, CLIENT is linnet:bridge:NAME, and for a rule linnet:bridge:rule:NAME."
+
 func newSessionQueue(std cli.Streams) *cobra.Command {
 	f, limit := &apiFlags{}, 0
 	cmd := apiCommand("queue CLIENT", "List the queued and unacknowledged messages of a session",
 		"List the messages that a client has not acknowledged, oldest first.\n"+
-			`The state is "sent" if the client has been sent the message, or may have been.`, f, 1, 1,
+			`The state is "sent" if the client has been sent the message, or may have been.`+internalQueueHelp, f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			t := newTable(std.Out, f.json, "TOPIC", "QOS", "STATE", "AGE", "EXPIRES", "PAYLOAD").ifEmpty(std.Err, "no messages are queued")
 			return printPages(ctx, api, std, pages{clientPath(args[0]) + "/queue", "messages", url.Values{}, limit}, t, (*queuedEntry).cells)
@@ -63,7 +65,7 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 	}
 	cmd := apiCommand("purge [CLIENT]", "Remove queued messages from a session, or from all",
 		"Permanently remove the messages that have not been sent to a client, or with --all to any client.\n"+
-			"A session keeps its subscriptions and its connection.", f, 0, 1,
+			"A session keeps its subscriptions and its connection."+internalQueueHelp, f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			path := "/queues/purge"
 			switch {
@@ -87,7 +89,7 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 			return std.Print(describePurge(result, request.Sent, bridges))
 		})
 	cmd.Flags().StringVarP(&request.Filter, "topic", "t", "", "only messages whose topic matches this `filter`")
-	cmd.Flags().BoolVar(&request.Sent, "sent", false, "also remove QoS 1 messages that may have been sent, if their session is offline")
+	cmd.Flags().BoolVar(&request.Sent, "sent", false, "also remove QoS 1 messages that may have been sent, if their session is offline or a bridge's")
 	cmd.Flags().BoolVar(&all, "all", false, "purge the sessions of all clients; requires --topic")
 	return cmd
 }
@@ -102,7 +104,7 @@ func describePurge(r apitypes.PurgeResult, withSent bool, bridges []apitypes.Bri
 	case withSent:
 		text += plural(r.Sent, "sent message") + " not removed: the client is connected, the QoS is 2, or a rule, bridge or delay may publish another copy\n"
 	default:
-		text += "sent messages may have arrived, and are repeated until they are acknowledged; --sent removes those with QoS 1 from an offline session\n"
+		text += "sent messages may have arrived, and are repeated until they are acknowledged; --sent removes those with QoS 1 from an offline session or a bridge\n"
 	}
 	if r.Shared > 0 {
 		text += plural(r.Shared, "message") + " of shared subscriptions not removed\n"

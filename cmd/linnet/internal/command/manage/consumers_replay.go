@@ -70,7 +70,7 @@ func (c *apiClient) replay(ctx context.Context, name string, from, to time.Time)
 			n, from = n+done.Messages, done.Next
 		}
 		if done.Full {
-			err = errors.New("the queue is three quarters full; let the workers catch up, or raise queue.maximum_bytes")
+			err = errors.New("the queue is three quarters full; let the workers catch up, or give it more space")
 		}
 	}
 	if err != nil {

@@ -1253,9 +1253,11 @@ backups:
   #     # Maximum age of a message. Allowed: a duration from 1s to 36500d, such as 10s, 5m or 1h30m, in whole
   #     # seconds, or none.
   #     age: none
-  #     # Maximum total size, before compression by the store. The oldest messages are deleted first. Allowed:
-  #     # a size from 64KiB to 1048576GiB, such as 64KiB or 1MiB.
-  #     bytes: 1GiB
+  #     # Maximum total size, before compression by the store. The oldest messages are deleted first. With
+  #     # auto, it is 1 GiB if no other limit is set. Otherwise nothing is deleted for its size, and
+  #     # publishers are refused when the history runs out of space. Allowed: a size from 64KiB to 1048576GiB,
+  #     # such as 64KiB or 1MiB, or auto.
+  #     bytes: auto
   #     # Maximum number of messages per topic. Allowed: an integer from 1 to 2147483647, or none.
   #     messages: none
 
@@ -1286,15 +1288,17 @@ backups:
   #   # Limits on the messages that no worker has acknowledged. The limits under queues do not apply.
   #   queue:
   #     # Maximum total size of the messages. Each counts as its topic, payload and properties plus 128 bytes.
-  #     # Allowed: a size from 1KiB to 1048576GiB, such as 64KiB or 1MiB.
-  #     maximum_bytes: 1GiB
+  #     # With auto, the queue is full when it is larger than both 64 MiB and the space that is left in the
+  #     # store. Allowed: a size from 1KiB to 1048576GiB, such as 64KiB or 1MiB, or auto.
+  #     maximum_bytes: auto
   #     # Maximum time that a message stays queued. Allowed: a duration from 1s to 3650d, such as 10s, 5m or
   #     # 1h30m, in whole seconds, or none.
   #     maximum_age: none
   #     # Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest
-  #     # message. reject_publish: refuse the message before it is delivered to any subscriber. Allowed:
-  #     # drop_newest, drop_oldest or reject_publish.
-  #     policy: drop_oldest
+  #     # message. reject_publish: refuse the message before it is delivered to any subscriber. auto:
+  #     # drop_oldest if a maximum size or number is set, otherwise reject_publish. Allowed: drop_newest,
+  #     # drop_oldest or reject_publish, or auto.
+  #     policy: auto
   #   # Dead-letter queue for messages that workers reject, or that keep crashing them.
   #   refused:
   #     # Number of workers that can disconnect or time out with a message before it is dead-lettered.
@@ -1478,9 +1482,9 @@ sparkplug: false
   #     cert_file: ""
   #     # Private key for the client certificate.
   #     key_file: ""
-  #   # Maximum number of queued events. Additional events are dropped and counted. Allowed: an integer from 1
-  #   # to 10000000.
-  #   queue_size: 10000
+  #   # Maximum number of queued events. Additional events are dropped and counted. With none, publishers are
+  #   # refused when the queue runs out of space. Allowed: an integer from 1 to 10000000, or none.
+  #   queue_size: none
   #   # Maximum number of events per request. Allowed: an integer from 1 to 100000.
   #   batch_size: 100
   #   # Maximum time to wait for a batch to fill. Allowed: a duration from 1ms to 1m, such as 10s, 5m or
@@ -1514,14 +1518,17 @@ sparkplug: false
   #   window: 10000
   #   # Limits on the messages queued while the target is slow or unreachable.
   #   queue:
-  #     # Maximum number of queued messages. Allowed: an integer from 1 to 2147483647.
-  #     maximum_messages: 1000000
-  #     # Maximum total size of the queued messages. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
-  #     maximum_bytes: 1GiB
+  #     # Maximum number of queued messages. Allowed: an integer from 1 to 2147483647, or none.
+  #     maximum_messages: none
+  #     # Maximum total size of the queued messages. With auto, the queue is full when it is larger than both
+  #     # 64 MiB and the space that is left in the store. Allowed: a size of at least 1KiB, such as 64KiB or
+  #     # 1MiB, or auto.
+  #     maximum_bytes: auto
   #     # Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest
-  #     # message. reject_publish: refuse the message before it is delivered to any subscriber. Allowed:
-  #     # drop_newest, drop_oldest or reject_publish.
-  #     policy: drop_oldest
+  #     # message. reject_publish: refuse the message before it is delivered to any subscriber. auto:
+  #     # drop_oldest if a maximum size or number is set, otherwise reject_publish. Allowed: drop_newest,
+  #     # drop_oldest or reject_publish, or auto.
+  #     policy: auto
   #     # Queue QoS 0 messages in the same way as QoS 1 messages. If false, they are forwarded only while the
   #     # target is accepting messages.
   #     qos0_messages: true
@@ -1530,12 +1537,13 @@ sparkplug: false
   #     # Number of times a message that fails for an unknown reason is sent. It is then dead-lettered, but
   #     # only if the target has accepted another message in the meantime. Allowed: an integer from 2 to 100.
   #     tries: 10
-  #     # Maximum number of messages in the dead-letter queue. Above the limit, the oldest are discarded,
-  #     # except for suspected poison messages. If the target refuses every message, the bridge pauses instead
-  #     # of discarding. Allowed: an integer from 0 to 1000000.
-  #     maximum_messages: 10000
-  #     # Maximum total size of the dead letters. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
-  #     maximum_bytes: 64MiB
+  #     # Maximum number of messages in the dead-letter queue. While it is full, the next refused message
+  #     # stays queued and blocks the bridge. With auto, dead letters share the space of the bridge's queue.
+  #     # With 0, refused messages are discarded. Allowed: an integer from 0 to 1000000, or auto.
+  #     maximum_messages: auto
+  #     # Maximum total size of the dead letters. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB, or
+  #     # auto.
+  #     maximum_bytes: auto
   #     # Topic to which each dead-lettered message is also published, as JSON that includes the reason.
   #     # Another bridge can forward this topic to a file or any other target. Allowed: a topic such as
   #     # refused/warehouse, without wildcards or a leading $.
@@ -1970,8 +1978,8 @@ sparkplug: false
   #     # Age at which a new file is started. Allowed: a duration from 1m to 365d, such as 10s, 5m or 1h30m.
   #     maximum_age: 1d
   #     # Maximum number of files to keep per name. The oldest files are deleted. Allowed: an integer from 1
-  #     # to 1000000.
-  #     maximum_files: 30
+  #     # to 1000000, or none.
+  #     maximum_files: none
   #     # Maximum number of distinct names. Messages that would exceed the limit are dead-lettered. Allowed:
   #     # an integer from 1 to 1000000.
   #     maximum_names: 1000
@@ -2041,13 +2049,17 @@ sparkplug: false
   #   separate_queues: false
   #   # Limits on the messages queued while a target is slow or unreachable.
   #   queue:
-  #     # Maximum number of queued messages. Allowed: an integer from 1 to 2147483647.
-  #     maximum_messages: 1000000
-  #     # Maximum total size of the queued messages. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
-  #     maximum_bytes: 1GiB
+  #     # Maximum number of queued messages. Allowed: an integer from 1 to 2147483647, or none.
+  #     maximum_messages: none
+  #     # Maximum total size of the queued messages. With auto, the queue is full when it is larger than both
+  #     # 64 MiB and the space that is left in the store. Allowed: a size of at least 1KiB, such as 64KiB or
+  #     # 1MiB, or auto.
+  #     maximum_bytes: auto
   #     # Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest
-  #     # message. Allowed: drop_newest or drop_oldest.
-  #     policy: drop_oldest
+  #     # message. reject_publish: refuse the message before it is delivered to any subscriber. auto:
+  #     # drop_oldest if a maximum size or number is set, otherwise reject_publish. Allowed: drop_newest,
+  #     # drop_oldest or reject_publish, or auto.
+  #     policy: auto
   #     # Queue QoS 0 messages in the same way as QoS 1 messages. If false, they are forwarded only while the
   #     # target is accepting messages.
   #     qos0_messages: true
@@ -2056,12 +2068,13 @@ sparkplug: false
   #     # Number of times a message that fails for an unknown reason is sent. It is then dead-lettered, but
   #     # only if the target has accepted another message in the meantime. Allowed: an integer from 2 to 100.
   #     tries: 10
-  #     # Maximum number of messages in the dead-letter queue. Above the limit, the oldest are discarded,
-  #     # except for suspected poison messages. If the target refuses every message, the bridge pauses instead
-  #     # of discarding. Allowed: an integer from 0 to 1000000.
-  #     maximum_messages: 10000
-  #     # Maximum total size of the dead letters. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
-  #     maximum_bytes: 64MiB
+  #     # Maximum number of messages in the dead-letter queue. While it is full, the next refused message
+  #     # stays queued and blocks the bridge. With auto, dead letters share the space of the bridge's queue.
+  #     # With 0, refused messages are discarded. Allowed: an integer from 0 to 1000000, or auto.
+  #     maximum_messages: auto
+  #     # Maximum total size of the dead letters. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB, or
+  #     # auto.
+  #     maximum_bytes: auto
   #     # Topic to which each dead-lettered message is also published, as JSON that includes the reason.
   #     # Another bridge can forward this topic to a file or any other target. Allowed: a topic such as
   #     # refused/warehouse, without wildcards or a leading $.

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -20,7 +21,7 @@ func (m *mosquittoFile) importBridgeQueue(b *mosquittoBridge) {
 	queues := &m.im.Config.Queues
 	messages, hasMessages := m.number("max_queued_messages", nil)
 	bytes, _ := m.number("max_queued_bytes", nil)
-	if hasMessages {
+	if messages > 0 {
 		b.Queue.MaximumMessages = queues.MaximumMessages
 	}
 	if bytes > 0 {
@@ -28,12 +29,12 @@ func (m *mosquittoFile) importBridgeQueue(b *mosquittoBridge) {
 	}
 	limited := messages > 0 || bytes > 0
 	if limited { // the window also fills during an outage, so it must be small compared with the queue
-		b.Queue.Policy, b.Window = "drop_newest", min(mosquittoInflight, b.Queue.MaximumMessages)
+		b.Queue.Policy, b.Window = "drop_newest", min(mosquittoInflight, cmp.Or(b.Queue.MaximumMessages, math.MaxInt))
 		b.MQTT.QueueBurst = mosquittoQueueBurst
 		m.im.skipMinor("connection %s: while the bridge is connected, queue_burst raises its queue limit.", b.name)
 	}
 	if _, ok := m.number("max_inflight_messages", nil); ok {
-		b.Window = min(int(m.im.Config.Capabilities.MaximumInflight), b.Queue.MaximumMessages)
+		b.Window = min(int(m.im.Config.Capabilities.MaximumInflight), cmp.Or(b.Queue.MaximumMessages, math.MaxInt))
 	}
 	_, hasQoS0 := m.lines[scopedName{name: "queue_qos0_messages"}]
 	switch {
@@ -48,6 +49,6 @@ func (m *mosquittoFile) importBridgeQueue(b *mosquittoBridge) {
 			"If they are commands, set queue_qos0_messages to false.", b.name)
 	}
 	if !hasMessages && !limited {
-		m.im.skipMinor("connection %s: during an outage, the bridge queues %d messages instead of 1000; see max_queued_messages.", b.name, b.Queue.MaximumMessages)
+		m.im.skipMinor("connection %s: during an outage, the bridge queues as many messages as fit instead of 1000; see max_queued_messages.", b.name)
 	}
 }

@@ -163,6 +163,13 @@ func (rs *Rules) Alarms() (all []apitypes.Alarm) {
 				Help: fmt.Sprintf("%d messages have been affected so far; linnet rules shows examples", s.Limited),
 			})
 		}
+		if table := r.hook.MissingTable(); table != "" {
+			all = append(all, apitypes.Alarm{
+				Name: "rule_table", Subject: r.name, Critical: true,
+				Text: fmt.Sprintf("rule %s is waiting for lookup table %s, so the messages that match its filters are refused", r.name, table),
+				Help: "check the table's database; the log has the error",
+			})
+		}
 		if at := r.hook.Stats().UnreportedAt; !at.IsZero() && time.Since(at) < time.Hour {
 			all = append(all, apitypes.Alarm{
 				Name: "silence_unreported", Subject: r.name, Text: fmt.Sprintf("rule %s has not reported a silent topic, because the rule was edited after the topic's last message", r.name),
@@ -206,7 +213,7 @@ func IsSubjectRemoved(cfg *config.Config, alarm, subject string) bool {
 			return !slices.Contains(config.ConsumerList.Names(cfg), group)
 		}
 		owner, isRule = strings.CutPrefix(subject, rules.NamePrefix)
-	case "rule_alarm", "rule_failing", "rule_limit", "rule_target", "silence_unreported":
+	case "rule_alarm", "rule_failing", "rule_limit", "rule_table", "rule_target", "silence_unreported":
 	default:
 		return false
 	}

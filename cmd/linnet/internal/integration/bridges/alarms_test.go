@@ -21,7 +21,7 @@ func TestAlarmsOfRules(t *testing.T) {
 		set, err := AddRules(s.Server, configOf(t, `
 rules:
   - {name: few, filters: [in/+], when: changed(payload), state: {maximum_keys: 2}, to: [{publish: a}]}
-  - {name: wrong, filters: [in/+], refused: {maximum_messages: 10}, to: [{publish: "b/${payload.id}"}]}
+  - {name: wrong, filters: [in/+], to: [{publish: "b/${payload.id}"}]}
 `), nil, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)

@@ -109,6 +109,6 @@ func bridgeOptions(b *config.Bridge, create targetFactory, log *slog.Logger) (br
 func queueOf(q *config.BridgeQueue) mqtt.CollectorOptions {
 	return mqtt.CollectorOptions{
 		MaximumMessages: q.MaximumMessages, MaximumBytes: q.MaximumBytes,
-		QueuePolicy: config.QueuePolicies[q.Policy], TransientQoS0: !q.QoS0,
+		QueuePolicy: config.QueuePolicies[config.DeclaredPolicy(q.Policy, q.HasLimit())], TransientQoS0: !q.QoS0,
 	}
 }

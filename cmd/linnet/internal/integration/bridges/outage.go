@@ -1,8 +1,10 @@
 package bridges
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/bytesize"
@@ -29,7 +31,18 @@ func describeOutage(b *config.Bridge, stored bool) string {
 		place = "the store"
 	}
 	q := &b.Queue
-	keeps := fmt.Sprintf("keeps up to %d messages or %s in %s, and then %s", q.MaximumMessages, bytesize.Format(q.MaximumBytes), place, whenFull[q.Policy])
+	var limits []string
+	if q.MaximumMessages > 0 {
+		limits = append(limits, fmt.Sprintf("%d messages", q.MaximumMessages))
+	}
+	if q.MaximumBytes > 0 {
+		limits = append(limits, bytesize.Format(q.MaximumBytes))
+	}
+	amount, policy := "what fits", cmp.Or(config.DeclaredPolicy(q.Policy, q.HasLimit()), "reject_publish")
+	if limits != nil {
+		amount = "up to " + strings.Join(limits, " or ")
+	}
+	keeps := fmt.Sprintf("keeps %s in %s, and then %s", amount, place, whenFull[policy])
 	onlyQoS0 := !slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return isOutbound(t) && t.QoS > 0 })
 	switch {
 	case b.MQTT.OfflineQueue == "none":
@@ -40,6 +53,8 @@ func describeOutage(b *config.Bridge, stored bool) string {
 		return "discards what is published or forwarded at QoS 0; of the rest, it " + keeps + retained
 	case !q.QoS0:
 		return "may discard what is published at QoS 0; of the rest, it " + keeps
+	case limits == nil && policy == "reject_publish":
+		return keeps + "; it keeps QoS 0 until it is half full"
 	}
 	return keeps + "; that includes QoS 0"
 }

@@ -1,7 +1,6 @@
 package bridges
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +29,11 @@ type Refused struct {
 
 // refusedOf converts the dead-letter settings.
 func refusedOf(r *config.BridgeRefused) bridge.RefusedOptions {
-	return bridge.RefusedOptions{Tries: r.Tries, MaximumMessages: cmp.Or(r.MaximumMessages, -1), MaximumBytes: r.MaximumBytes, Topic: r.Topic}
+	o := bridge.RefusedOptions{Tries: r.Tries, MaximumMessages: max(0, r.MaximumMessages), MaximumBytes: r.MaximumBytes, Topic: r.Topic}
+	if r.MaximumMessages == 0 {
+		o.MaximumMessages = -1
+	}
+	return o
 }
 
 func (dlq Refused) all() (all []*bridge.Bridge) {
@@ -115,7 +118,7 @@ func (dlq Refused) Manage(o *rest.Options) {
 var (
 	refusedMessages  = prometheus.NewDesc("linnet_bridge_refused_messages", "Messages in the dead-letter queue of a bridge.", []string{"bridge"}, nil)
 	refusedBytes     = prometheus.NewDesc("linnet_bridge_refused_bytes", "Size of the messages in the dead-letter queue of a bridge.", []string{"bridge"}, nil)
-	refusedDiscarded = prometheus.NewDesc("linnet_bridge_refused_discarded_total", "Messages discarded because the dead-letter queue of a bridge was full.", []string{"bridge"}, nil)
+	refusedDiscarded = prometheus.NewDesc("linnet_bridge_refused_discarded_total", "QoS 0 messages discarded because the dead-letter queue of a bridge was full.", []string{"bridge"}, nil)
 )
 
 // Describe sends the descriptions of the metrics.

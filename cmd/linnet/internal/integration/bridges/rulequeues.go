@@ -229,7 +229,7 @@ func (w *queueWriter) Open(link bridge.Link) error {
 	return nil
 }
 
-// store reports whether the batch is done. A store that refuses writes has its own alarm.
+// store reports whether the batch is done. A full queue, and a store that refuses writes, have their own alarms.
 func (w *queueWriter) store(ctx context.Context, batch []pendingMessage) bool {
 	if !w.moving.TryRLock() { // waiting would block Close
 		return false

@@ -52,6 +52,7 @@ type ruleDeps struct {
 func newRules(decoder *payload.Decoder, log *slog.Logger) *Rules {
 	set := &Rules{log: log, tables: tables.New(log), decoder: decoder}
 	set.sources = &rules.Sources{Lookup: set.tables.Lookup, LookupValue: set.tables.LookupValue, DecodeAt: decoder.AsJSONAt}
+	set.sources.Loaded = set.tables.Loaded
 	set.sources.IsBinary = func(contentType string) bool { return decoder.FormatOf("", contentType) != "" }
 	set.trialSources = &rules.Sources{Lookup: set.tables.Lookup, LookupValue: set.tables.LookupValue, DecodeAt: decoder.AsJSONAt}
 	return set

@@ -1,6 +1,7 @@
 package bridges
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -16,7 +17,8 @@ func (set *Set) List() []apitypes.Bridge {
 	list := []apitypes.Bridge{}
 	for _, b := range set.running() {
 		one, q := adapt.Bridges(b.hook).List()[0], &b.config.Queue
-		one.Target, one.WaitingMaximum, one.WaitingBytesMaximum = b.config.Target(), q.MaximumMessages, q.MaximumBytes
+		one.Target = b.config.Target()
+		one.WaitingMaximum, one.WaitingBytesMaximum = cmp.Or(q.MaximumMessages, one.WaitingMaximum), cmp.Or(q.MaximumBytes, one.WaitingBytesMaximum) // without a burst
 		one.Addresses, one.Filters = addressesOf(&b.config), filtersOf(&b.config)
 		one.Forwarded += set.forwardedByRules(b.name)
 		list = append(list, one)

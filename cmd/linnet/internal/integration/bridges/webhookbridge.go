@@ -17,9 +17,6 @@ import (
 // webhookPrefix begins the name of a webhook's queue.
 const webhookPrefix = "webhook-"
 
-// webhookQueueBytes is the approximate size limit of a webhook's queue.
-const webhookQueueBytes = 64 << 20
-
 // webhookName returns the name of a webhook's queue. By default it is keyed by the address, so that reordering the configuration
 // never sends events to the wrong one; uses counts the uses of each name.
 func webhookName(w *config.Webhook, uses map[string]int) string {
@@ -57,7 +54,7 @@ func (ws *Webhooks) bridgeOptions(cfg *config.Config, i int, name string) (*brid
 	}
 	b := &bridge.Options{
 		Name: name, Target: &withAddresses{target, ws.server}, Window: min(2*w.BatchSize, 1<<16-1), Logger: ws.log,
-		Queue: mqtt.CollectorOptions{MaximumMessages: w.QueueSize, MaximumBytes: webhookQueueBytes, QueuePolicy: mqtt.DropNewest},
+		Queue: mqtt.CollectorOptions{MaximumMessages: w.QueueSize},
 	}
 	for _, e := range []bridge.Event{bridge.Started, bridge.Connected, bridge.Disconnected, bridge.Subscribed, bridge.Unsubscribed} {
 		if selectsEvent(w, e) {

@@ -1,7 +1,9 @@
 package consumers
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -37,10 +39,10 @@ func (set *Set) Alarms() (all []apitypes.Alarm) {
 	return all
 }
 
-// limitAlarms warns before messages are dropped. tenantRoom is how many more bytes the group's tenant allows it.
+// limitAlarms warns before a limit that the operator has set is reached. tenantRoom is how many more bytes the group's tenant allows it.
 func limitAlarms(g *mqtt.ConsumerGroupInfo, tenantRoom int64) []apitypes.Alarm {
-	o, limit, setting := &g.Options, g.Options.MaximumBytes, "queue.maximum_bytes"
-	if o.Tenant != "" && g.Bytes+tenantRoom < limit {
+	o, limit, setting := &g.Options, cmp.Or(g.Options.MaximumBytes, math.MaxInt64), "queue.maximum_bytes"
+	if o.Tenant != "" && g.Bytes+tenantRoom < g.MaximumBytes {
 		limit, setting = g.Bytes+tenantRoom, "the tenant's queued_bytes quota"
 	}
 	used, state := float64(g.Bytes)/float64(max(1, limit)), bytesize.Format(g.Bytes)+" of "+bytesize.Format(limit)

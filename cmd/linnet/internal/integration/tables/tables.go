@@ -192,6 +192,12 @@ func (s *Set) LookupValue(name, key string) ([]byte, error) {
 	return found.withValue(key)
 }
 
+// Loaded reports whether a table has been read, so that it can be looked up.
+func (s *Set) Loaded(name string) bool {
+	t := (*s.all.Load())[name]
+	return t != nil && t.rows.Load() != nil
+}
+
 func (s *Set) rowsOf(name string) (*rows, error) {
 	t := (*s.all.Load())[name]
 	if t == nil {

@@ -94,7 +94,7 @@ func TestUpgradedLeaderHidesNoItems(t *testing.T) {
 func TestItems(t *testing.T) {
 	const (
 		limits, tenants = "shared limits of tenants", "tenants: {enabled: true}"
-		memory, webhook = "webhooks without a store", "webhooks: [{url: 'http://localhost'}]\n"
+		memory, webhook = "webhooks without a store", "webhooks: [{url: 'http://localhost', queue_size: 1}]\n"
 	)
 	for _, tt := range []struct{ settings, node, change, uninspected string }{
 		{settings: tenants, uninspected: limits},
@@ -105,8 +105,8 @@ func TestItems(t *testing.T) {
 		{settings: "store: {engine: none}"},
 		{settings: "store: {engine: redis, redis_url: 'redis://a'}", node: "{}", change: "durability of Redis"},
 		{settings: "store: {engine: redis, redis_url: 'redis://a'}", node: `{"synced": true}`},
-		{settings: "bridges: [{name: a, filters: [a], sql: {url: 'mysql://a/b', statement: x}}]", change: "MySQL bridges"},
-		{settings: "bridges: [{name: a, filters: [a], sql: {url: 'postgres://a/b', statement: x}}]"},
+		{settings: "bridges: [{name: a, filters: [a], queue: {maximum_bytes: 1GiB}, sql: {url: 'mysql://a/b', statement: x}}]", change: "MySQL bridges"},
+		{settings: "bridges: [{name: a, filters: [a], queue: {maximum_bytes: 1GiB}, sql: {url: 'postgres://a/b', statement: x}}]"},
 		{settings: "backups: {interval: 1h}", change: "scheduled backups"},
 		{settings: "backups: {interval: 1h, archive: true}"},
 	} {

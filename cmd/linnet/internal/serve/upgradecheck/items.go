@@ -13,6 +13,7 @@ import (
 // or it concerns only a rollback, a deployment tool or a program that uses the API.
 var items = slices.Concat(
 	generalItems,
+	declaredItems,
 	sessionItems,
 	outsideItems,
 	memoryItems,
