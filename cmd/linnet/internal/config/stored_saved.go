@@ -83,7 +83,7 @@ func (all StoredChanges) Replayed(saved StoredChanges, name string, earlier, wri
 	inEffect, _ := to.merge(all.reconcile(to), nil) // the caller reports a change that is not valid
 	for _, s := range inEffect.inListOrder(saved) {
 		switch s = inEffect.valueFor(s); {
-		case from.digest(&s) == to.digest(&s): // a stored change applies to both versions
+		case from.agreesWith(to, s): // a stored change applies to both versions
 		case from.contains(&s):
 			all = slices.DeleteFunc(slices.Clone(all), func(other StoredChange) bool { return other.ID() == s.ID() })
 		default:
@@ -91,6 +91,12 @@ func (all StoredChanges) Replayed(saved StoredChanges, name string, earlier, wri
 		}
 	}
 	return all
+}
+
+// agreesWith reports whether two versions of a file are the same in the unit of a change. A digest does not distinguish between paths,
+// not even from an empty one.
+func (c *Config) agreesWith(other *Config, s StoredChange) bool {
+	return c.digest(&s) == other.digest(&s) && (s.isEntry() || c.valueFor(s).Text == other.valueFor(s).Text)
 }
 
 // CheckReplayed is like CheckEnvTags for the changes that Replayed has taken from the written text, and that the file of c lacks.
