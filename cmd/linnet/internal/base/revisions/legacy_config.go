@@ -12,7 +12,8 @@ import (
 )
 
 // savedChanges is how releases 0.6 to 0.8 recorded the run-time changes that a single broker saved in its YAML file, along with a
-// stamp. The record lasts until they have become stored changes, or an edit of that file has adopted them.
+// stamp. The record lasts as long as that file has a stamp. They become stored changes when it loses the stamp: at the first start,
+// or, if it has been edited since they were saved, when a deployment replaces it.
 type savedChanges struct {
 	Stamp   uint64               `json:"stamp,omitempty"`   // the highest that the file has had
 	Saved   config.StoredChanges `json:"saved,omitempty"`   // names the settings and entries, without their values
@@ -23,9 +24,27 @@ type savedChanges struct {
 	Merged string `json:"merged,omitempty"`
 }
 
-// areIn reports whether the file of cfg is as the broker has written it.
-func (s savedChanges) areIn(cfg *config.Config) bool {
-	return len(s.Earlier) > 0 && bytes.Equal(cfg.Text(), s.Written) && !bytes.Equal(s.Earlier[0], s.Written)
+// hasSavedChangesIn reports whether the file of cfg descends from one that the broker has written. A restore may have moved it.
+func (h ConfigHistory) hasSavedChangesIn(cfg *config.Config) bool {
+	stamp := StampOf(cfg.Text())
+	return len(h.Earlier) > 0 && stamp != "" && (h.isOf(cfg) || stamp == StampOf(h.Written))
+}
+
+// isUnedited reports whether the file of cfg differs from the deployed one only by the saved changes.
+func (h ConfigHistory) isUnedited(cfg *config.Config) bool {
+	return h.hasSavedChangesIn(cfg) && bytes.Equal(cfg.Text(), h.Written) && StampOf(h.Earlier[0]) == ""
+}
+
+// baseOf returns the last content with a stamp, or without one for "". If there is none, it returns the last that was supplied.
+func (s savedChanges) baseOf(stamp string) (content []byte, found bool) {
+	i := slices.IndexFunc(s.Earlier, func(content []byte) bool { return StampOf(content) == stamp })
+	return s.Earlier[max(i, 0)], i >= 0
+}
+
+// earlierWith returns Earlier once the operator has supplied a content.
+func (s savedChanges) earlierWith(content []byte) [][]byte {
+	others := slices.DeleteFunc(slices.Clone(s.Earlier), func(other []byte) bool { return StampOf(other) == StampOf(content) })
+	return slices.Insert(others, 0, content)
 }
 
 // isReplacedBy reports whether a content is not an edit of Written. A later stamp means that the record is from a backup.
@@ -36,12 +55,11 @@ func (s savedChanges) isReplacedBy(content []byte) bool {
 // withLost adds the saved changes to the stored ones, for a file that has replaced Written.
 func (s savedChanges) withLost(cfg *config.Config, stored config.StoredChanges) (config.StoredChanges, error) {
 	stamp := StampOf(cfg.Text())
-	i := slices.IndexFunc(s.Earlier, func(content []byte) bool { return StampOf(content) == stamp })
-	if i < 0 && stamp != "" {
+	base, found := s.baseOf(stamp)
+	if !found && stamp != "" {
 		return nil, fmt.Errorf("%s is a copy that is too old to be merged with the run-time changes of an earlier release; "+
 			"to apply it although that may revert them, delete its line %q", cfg.SourceFile(), StampPrefix+stamp)
 	}
-	base := s.Earlier[max(i, 0)]
 	if cfg.FileIsEmpty() && !isBlank(base) {
 		return nil, cfg.EmptyFileError()
 	}
@@ -73,24 +91,25 @@ func (h ConfigHistory) MayHaveRememberKey() bool {
 	})
 }
 
-// ChangesToMove returns the IDs of the changes that MoveSavedChanges would move out of the file of cfg.
+// ChangesToMove returns the IDs of the saved changes that the file of cfg has, and the deployed one lacks.
 func ChangesToMove(cfg *config.Config) (ids []string, err error) {
 	h, err := LoadConfigHistory(cfg.DataDir)
-	if err != nil || !h.areIn(cfg) {
+	if err != nil || !h.hasSavedChangesIn(cfg) {
 		return nil, err
 	}
-	for _, s := range (config.StoredChanges{}).Replayed(h.Saved, cfg.FileName, h.Earlier[0], h.Written) {
+	deployed, _ := h.baseOf("")
+	for _, s := range (config.StoredChanges{}).Replayed(h.Saved, cfg.FileName, deployed, cfg.Text()) {
 		ids = append(ids, s.ID())
 	}
 	return ids, nil
 }
 
 // MoveSavedChanges stores the changes that an earlier release has saved in the file of cfg, and gives that file the content that the
-// operator has last supplied. It returns the same settings, or cfg itself if there is nothing to move. The caller holds the lock on the
-// data directory. check validates a configuration.
+// operator has last supplied. It returns the same settings, or cfg itself if that would lose an edit or move nothing. The caller holds
+// the lock on the data directory. check validates a configuration.
 func MoveSavedChanges(cfg *config.Config, check func(*config.Config) error) (*config.Config, error) {
 	h, err := LoadConfigHistory(cfg.DataDir)
-	if err != nil || !h.areIn(cfg) || wholefile.Replaceable(cfg.FileName) != nil {
+	if err != nil || !h.isUnedited(cfg) || wholefile.Replaceable(cfg.FileName) != nil {
 		return cfg, err
 	}
 	next, err := h.moved(cfg, check)
@@ -114,7 +133,7 @@ func MoveSavedChanges(cfg *config.Config, check func(*config.Config) error) (*co
 
 // moved returns the configuration that results from MoveSavedChanges. It fails unless that has the same settings.
 func (s savedChanges) moved(cfg *config.Config, check func(*config.Config) error) (*config.Config, error) {
-	deployed, err := cfg.WithVersion(withoutStamp(s.Earlier[0]))
+	deployed, err := cfg.WithVersion(s.Earlier[0])
 	if err != nil {
 		return nil, err
 	}

@@ -118,15 +118,17 @@ func (a *AccessFiles) managedLocked(path string, content []byte) (key string, fo
 func (a *AccessFiles) planLocked(dataDir, key string, content []byte) MovedUsers {
 	p := a.histories[key].Part
 	m, inEffect, inFile := p.UsersToMove(), entriesOf(p.Content), entriesOf(content)
+	release := datadir.LastRelease(dataDir)
+	isRestored := release == datadir.UnknownRelease // every release that wrote Shadowed has recorded itself
 	switch stamp := StampOf(content); {
 	case p.isEmptiedBy(config.GeneralPasswordFile, content):
 		return m
 	case stamp != "" && stamp == StampOf(p.Content): // edited in place
 		m.leave(func(name string) bool { return inFile[name] != inEffect[name] })
-	case stamp == "": // a deployment that drops a user removes it
+	case stamp == "" && !isRestored: // a deployment that drops a user removes it, but after a backup an earlier move may have done that
 		m.leave(func(name string) bool { return p.Shadowed[name] != lineSum("") && inFile[name] == "" })
 	}
-	knowsOrigins := !slices.Contains([]datadir.Release{datadir.UnknownRelease, "0.6", "0.7"}, datadir.LastRelease(dataDir)) // see ByHand
+	knowsOrigins := release != "0.6" && release != "0.7" // see ByHand
 	for _, name := range slices.Sorted(maps.Keys(m.Hashes)) {
 		if !knowsOrigins && p.Shadowed[name] == lineSum("") && inFile[name] == inEffect[name] {
 			m.Unknown = append(m.Unknown, name)

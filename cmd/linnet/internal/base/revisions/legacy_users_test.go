@@ -53,6 +53,22 @@ func TestMoveUsers(t *testing.T) {
 	}
 }
 
+// A backup from before the upgrade brings all changes back, whichever file the broker has by then.
+func TestMoveUsersAfterRestore(t *testing.T) {
+	t.Parallel()
+	want := MovedUsers{Hashes: map[string]string{"changed": "2", "added": "1"}, Changed: []string{"changed"}, Deleted: []string{"deleted"}}
+	for _, file := range []string{writtenUsers, deployedUsers, "# ours\nsame:1\nhand:1\n", "same:3\n"} {
+		dir := t.TempDir()
+		path := filepath.Join(dir, "users")
+		a, err := OpenAccessFiles(dir, slog.New(slog.DiscardHandler))
+		check(t, err, os.WriteFile(path, []byte(file), 0o600), datadir.RecordRestore(dir))
+		a.histories[path] = history{Name: config.GeneralPasswordFile, Part: managedPart()}
+		if got, err := a.UsersToMove(dir, path); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %+v, %v", file, got, err)
+		}
+	}
+}
+
 // During a rolling upgrade no file reverts the API's changes. Afterward the next one applies, but an outdated one does not.
 func TestFilesWaitForTheMove(t *testing.T) {
 	t.Parallel()

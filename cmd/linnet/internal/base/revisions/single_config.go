@@ -1,6 +1,7 @@
 package revisions
 
 import (
+	"bytes"
 	"path/filepath"
 	"reflect"
 
@@ -76,8 +77,11 @@ func (h ConfigHistory) Applied(cfg *config.Config) ConfigHistory {
 		return h
 	}
 	next := ConfigHistory{Path: absolute(cfg.SourceFile()), Digest: configDigest(cfg.Text())}
-	if h.areIn(cfg) { // MoveSavedChanges could not write the file
-		next.savedChanges = h.savedChanges
+	if h.hasSavedChangesIn(cfg) { // the next deployment may lack them
+		next.savedChanges = savedChanges{Stamp: max(h.Stamp, stampNumber(cfg.Text())), Saved: h.Saved, Written: cfg.Text(), Earlier: h.Earlier}
+		if !bytes.Equal(cfg.Text(), h.Written) {
+			next.Earlier = h.earlierWith(cfg.Text())
+		}
 	}
 	return next
 }
