@@ -23,7 +23,7 @@ var generalItems = []item{
 	{
 		release: "0.9", name: "run-time changes in the configuration file", find: changesInConfigFile,
 		text: "the first start moves them to the data directory, and gives the file its deployed content; no value changes, " +
-			`and "linnet config export" prints them`,
+			`and "linnet config export" prints them; a file that was edited since keeps them until a deployment replaces it`,
 	},
 	{
 		release: "0.9", name: "logins that a file defines", find: loginsInFiles,
@@ -31,15 +31,16 @@ var generalItems = []item{
 	},
 	{
 		release: "0.9", name: "users that the API saved in the password file", find: movedUsers(usersOfAPI),
-		text: "they move to api-users in the data directory, with the same passwords; before a rollback, append that file to the password file",
+		text: "they move to api-users in the data directory, with the same passwords; for a rollback, keep a backup and a copy of the password file",
 	},
 	{
 		release: "0.9", name: "passwords that were changed at run time", find: movedUsers(changedUsers),
-		text: "remove these users from the deployed password file, whose lines for them have no effect and are reported as errors",
+		text: "after the first start, remove these users from the deployed password file, whose lines for them then have no effect and are " +
+			"reported as errors; doing that earlier deletes the users",
 	},
 	{
 		release: "0.9", name: "users that were deleted at run time", find: movedUsers(deletedUsers),
-		text: "they get a permanent ban; remove them from the deployed password file, and then remove their bans",
+		text: "they get a permanent ban; after the first start, remove them from the deployed password file, and then remove their bans",
 	},
 	{
 		release: "0.9", name: "users of unknown origin", find: movedUsers(unknownUsers),
