@@ -40,6 +40,8 @@ type Record struct {
 
 	// MissesDeletions reports that deleted tenants may lack a record, because Run has failed.
 	MissesDeletions bool `json:"-"`
+	// IsUpgrade reports that the record was from another release, so this is the first start since that has served.
+	IsUpgrade bool `json:"-"`
 }
 
 // Run migrates the store of a server that does not serve yet. A failure does not prevent the start, because only a
@@ -87,6 +89,7 @@ func (m *migration) run(ctx context.Context) error {
 		return err
 	}
 	m.Release = datadir.CurrentRelease()
+	m.IsUpgrade = stored.Release != "" && stored.Release != m.Release
 	if m.Record == stored {
 		return nil
 	}

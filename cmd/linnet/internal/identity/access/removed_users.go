@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/mqtt"
@@ -203,18 +205,35 @@ func (a *policy) startOwners() {
 		}
 	}
 	err = errors.Join(err, a.endSessions(deleted))
-	if a.hasUserFiles() { // the store may have been full, or be from a release without these records
+	findsRemoved := a.Migrated.IsUpgrade && a.listsAllUsers() // release 0.8 kept the sessions of removed users
+	if a.hasUserFiles() || findsRemoved {                     // the store may have been full, or be from a release without these records
 		err = errors.Join(err, a.eachSession(mqtt.SessionQuery{}, func(o owner, _ *mqtt.SessionInfo) {
 			if a.owners.get(o) != nil {
 				return
 			}
 			if hash, found := a.hashInFiles(o); found {
 				a.owners.swap(o, nil, &ownerRecord{Hash: hash})
+			} else if findsRemoved && a.isUnlisted(o.name) {
+				a.owners.swap(o, nil, &ownerRecord{Removed: true})
 			}
 		}))
 	}
 	a.checkFileUsers(func(owner, *ownerRecord) bool { return true })
 	a.retryAfter(errors.Join(err, a.owners.save()))
+}
+
+// listsAllUsers reports whether only the files and the user database can have admitted a client with a username.
+func (a *policy) listsAllUsers() bool {
+	admitsOtherNames := a.anyListener(func(l *config.Listener) bool { return l.IgnoreUsers }) || slices.Contains(a.config.Access.Order.Users, config.None)
+	hasOtherBackend := a.tokens != nil || len(a.databases) > 0 || a.config.HasCertificateUsers() || cli.Custom.Hooks != nil
+	return a.config.DefinesUsers() && !admitsOtherNames && !hasOtherBackend
+}
+
+// isUnlisted reports whether no file accepts a name, and the user database is known to lack it.
+func (a *policy) isUnlisted(username string) bool {
+	u, err := a.databaseUser(username)
+	inFile := a.passwords != nil && a.passwords.has(username) || a.ledger != nil && a.ledger.MayAccept(username)
+	return u == nil && err == nil && !inFile
 }
 
 // noticeLostUsers is called with users that a file has just removed or changed. It does not block.

@@ -34,6 +34,7 @@ type tenure struct {
 	backend, password string // of the current joe; backend is "" if there is none
 	session           string // "his" if he has one, "former" if an earlier joe's may exist, or ""
 	people            int
+	isUpgrade         bool // release 0.8 has served before the next start
 }
 
 func (h *tenure) check(err error) {
@@ -51,6 +52,7 @@ func (h *tenure) start() {
 	h.memory = listeners.NewMemory("memory")
 	h.policy, err = addPolicy(server, cfg, slog.New(slog.DiscardHandler))
 	h.check(err)
+	h.Migrated.IsUpgrade, h.isUpgrade = h.isUpgrade, false
 	h.check(errors.Join(server.AddListener(h.memory), server.Serve()))
 }
 
@@ -145,6 +147,23 @@ func (h *tenure) delete() error {
 	return err
 }
 
+// removeUnderEarlierRelease leaves joe's session without a record, and upgrades the broker.
+func (h *tenure) removeUnderEarlierRelease() {
+	resume := h.UserDatabase().PauseRechecks()
+	if h.backend == "database" {
+		h.check(h.UserDatabase().Update(h.t.Context(), func(tx *userdb.Tx) error { return tx.Delete(userdb.KindUser, "joe") }))
+	}
+	joe := owner{name: "joe"}
+	h.owners.swap(joe, h.owners.get(joe), nil)
+	h.check(h.owners.save())
+	disk := h.copyDisk()
+	resume()
+	h.check(os.WriteFile(filepath.Join(h.dir, "users"), fmt.Appendf(nil, "# %d\nfay:%s\n", rand.Uint64(), fileHash), 0o600))
+	h.isUpgrade = true
+	h.restartWith(disk)
+	h.forget()
+}
+
 // play returns how an event has broken the promise. An event that does not apply does nothing.
 func (h *tenure) play(event string) error {
 	switch h.backend + ": " + event {
@@ -163,6 +182,8 @@ func (h *tenure) play(event string) error {
 		h.check(os.WriteFile(filepath.Join(h.dir, "users"), fmt.Appendf(nil, "# %d\nfay:%s\n", rand.Uint64(), fileHash), 0o600))
 		h.start()
 		h.forget()
+	case "file: remove under 0.8", "database: remove under 0.8":
+		h.removeUnderEarlierRelease()
 	case "file: regenerate":
 		h.deploy(true)
 	case "file: regenerate slowly":
@@ -206,7 +227,8 @@ func (h *tenure) play(event string) error {
 	case "file: wait", "database: wait":
 		<-time.After(12 * time.Minute)
 	default:
-		if event == "crash" {
+		if event == "crash" || event == "upgrade" {
+			h.isUpgrade = event == "upgrade"
 			h.restartWith(h.copyDisk())
 		}
 	}
@@ -218,7 +240,7 @@ func TestSessionsEndWithTheirUser(t *testing.T) {
 	t.Parallel()
 	events := []string{
 		"file", "file", "database", "connect", "connect", "connect", "new password", "remove", "remove unseen",
-		"regenerate", "regenerate slowly", "unreadable", "wait", "crash",
+		"regenerate", "regenerate slowly", "unreadable", "wait", "crash", "remove under 0.8", "upgrade",
 	}
 	for _, seed := range need.Seeds(t, 5, 30, 1000) {
 		synctest.Test(t, func(t *testing.T) {
