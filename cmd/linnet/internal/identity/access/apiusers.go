@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userapi"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/internal/passwdfile"
 	"github.com/linnetmq/linnet/internal/wholefile"
@@ -61,6 +62,19 @@ func linesOf(hashes map[string]string) (text []byte) {
 	return text
 }
 
+// saveLocked replaces all users. The caller holds u.mu.
+func (u *apiUsers) saveLocked(hashes map[string]string) error {
+	return u.save(append([]byte("# The users of the management API. Do not edit.\n"), linesOf(hashes)...))
+}
+
+// clearLocked deletes all users. The caller holds u.mu.
+func (u *apiUsers) clearLocked() error {
+	if hashes, err := u.hashes(); len(hashes) == 0 {
+		return err
+	}
+	return u.saveLocked(nil)
+}
+
 // changeAPIUsers saves an edit, and puts it into effect. It saves even if nothing differs, so that only a current leader reports
 // that a user does not exist.
 func (a *policy) changeAPIUsers(edit func(hashes map[string]string) error) error {
@@ -71,7 +85,7 @@ func (a *policy) changeAPIUsers(edit func(hashes map[string]string) error) error
 		err = edit(hashes)
 	}
 	if err == nil {
-		err = a.apiUsers.save(append([]byte("# The users of the management API. Do not edit.\n"), linesOf(hashes)...))
+		err = a.apiUsers.saveLocked(hashes)
 	}
 	if general := a.current.Load().generalFile(); err == nil && general != nil {
 		err = general.file.Reload()
@@ -238,7 +252,9 @@ func (f fileUsers) set(username, password string, readOnly bool) (replaced bool,
 	if err := passwd.ValidUsername(username); err != nil {
 		return false, err
 	}
-	encoded, err := passwd.Hash(passwd.Argon2id, []byte(password))
+	current, _ := f.apiUsers.hashes()                 // change reports it
+	hash, _, _ := strings.Cut(current[username], ":") // without the mark of passwd.ReadOnly
+	encoded, err := userdb.HashPassword(password, hash)
 	if err != nil {
 		return false, err
 	}

@@ -10,7 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/imports/userfiles"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -55,6 +58,19 @@ func (m *ownersModel) callAPI(name, password string) (err error) {
 	return err
 }
 
+// repeat sets the password that a user of the API has. A new hash would disconnect its clients.
+func (m *ownersModel) repeat(name string) error {
+	if m.ofAPI[name] == "" {
+		return nil
+	}
+	before, _ := m.now.generalFile().file.HashFor(name)
+	err := m.callAPI(name, m.ofAPI[name])
+	if after, _ := m.now.generalFile().file.HashFor(name); after != before {
+		return errors.New("the hash has changed")
+	}
+	return err
+}
+
 // A password that its owner has removed or replaced never works again, the others always do, and the file is never written.
 func TestLoginsHaveOneOwner(t *testing.T) {
 	t.Parallel()
@@ -78,7 +94,7 @@ func TestLoginsHaveOneOwner(t *testing.T) {
 				m.regenerate()
 			case "API sets":
 				used[name] = append(used[name], password)
-				err = m.callAPI(name, password)
+				err = errors.Join(m.callAPI(name, password), m.repeat(name))
 			case "API deletes":
 				err = m.callAPI(name, "")
 			case "regenerate":
@@ -100,6 +116,25 @@ func TestLoginsHaveOneOwner(t *testing.T) {
 					}
 				}
 			}
+		}
+	}
+}
+
+// After a conversion, the API's users exist only in the database, so no deleted one returns with the password file.
+func TestConversionTakesTheUsersOfTheAPI(t *testing.T) {
+	t.Parallel()
+	b := newConfiguredBroker(t, withListener("access: {password_file: DIR/users}"), "")
+	setup := &DatabaseSetup{
+		Access: b.Access, Config: func() *config.Config { return b.config }, ReadFiles: userfiles.Files,
+		Change: func(map[string]string) (apitypes.Reloaded, error) { return apitypes.Reloaded{}, nil },
+	}
+	if _, err := (currentUsers{b.Access}).Set("zed", "a password"); err != nil {
+		t.Fatal(err)
+	}
+	for _, dryRun := range []bool{true, false} {
+		done, err := setup.convert(t.Context(), dryRun)
+		if inFile := b.restart().generalFileKnows("zed"); err != nil || done.Users != 2 || inFile != dryRun {
+			t.Errorf("dry run %t: %+v, %v; the password file has the user: %t", dryRun, done, err, inFile)
 		}
 	}
 }

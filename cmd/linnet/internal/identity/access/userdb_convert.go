@@ -59,6 +59,9 @@ func (s *DatabaseSetup) convert(ctx context.Context, dryRun bool) (done apitypes
 	if err != nil {
 		return done, fmt.Errorf("the users were imported, but the broker still uses the files: %w", err)
 	}
+	if err := s.Access.apiUsers.clearLocked(); err != nil { // they belong to the database now, which may delete them
+		return done, fmt.Errorf("the broker was converted, but the API's users would return with the password file; delete %s: %w", s.Access.apiUsers.path, err)
+	}
 	s.Access.log.Info("the user database has replaced the password and ACL files", "users", done.Users, "decisions", done.Decisions)
 	return done, nil
 }
