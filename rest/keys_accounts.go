@@ -9,7 +9,8 @@ import (
 )
 
 // An API key belongs to the account that has created it, directly or through other keys. Whenever the accounts are set,
-// the keys of missing ones are revoked, so it does not matter how an account was removed, or whether the broker was running.
+// the keys of those that could not create them now are revoked, so it does not matter how an account was removed or restricted, or
+// whether the broker was running.
 
 // originLocked returns the Creator and the Account of a caller's new key. The caller must hold k.mu.
 func (k *Keys) originLocked(by *identity) (creator, account string) {
@@ -22,12 +23,14 @@ func (k *Keys) originLocked(by *identity) (creator, account string) {
 	return by.name, ""
 }
 
-// mayOwnKeys reports whether there is an account with this name that is not confined to a tenant.
+// mayOwnKeys reports whether there is an account with this name that has the scope admin, and is not confined to a tenant.
 func (l *credentials) mayOwnKeys(name string) bool {
-	return slices.ContainsFunc((*l.accounts.Load())[name], func(p *password) bool { return p.tenant == "" })
+	return slices.ContainsFunc((*l.accounts.Load())[name], func(p *password) bool {
+		return p.tenant == "" && slices.Contains(p.scopes, apitypes.ScopeAdmin)
+	})
 }
 
-// revokeOrphanedKeys revokes the keys whose account does not exist. They stay revoked even if that cannot be saved.
+// revokeOrphanedKeys revokes the keys whose account may not own any. They stay revoked even if that cannot be saved.
 func (h *Handler) revokeOrphanedKeys() error {
 	k := h.options.Keys
 	if k == nil {
@@ -37,7 +40,7 @@ func (h *Handler) revokeOrphanedKeys() error {
 	defer k.mu.Unlock()
 	for id, key := range k.list {
 		if key.Account != "" && !h.credentials.mayOwnKeys(key.Account) {
-			h.log.Info("api key revoked, because its account was deleted", "key", id, "name", key.Name, "account", key.Account)
+			h.log.Info("api key revoked, because its account was deleted or has lost the scope admin", "key", id, "name", key.Name, "account", key.Account)
 			delete(k.list, id)
 			k.unsaved = true
 		}
@@ -73,7 +76,7 @@ func (h Host) HandOverKeys(from, to string) error {
 	case to == AdminUser:
 		to = ""
 	default:
-		return fmt.Errorf("cannot hand the API keys over to %q; name %s, or another account that has no tenant", to, AdminUser)
+		return fmt.Errorf("cannot hand the API keys over to %q; name %s, or another account that has the scope admin and no tenant", to, AdminUser)
 	}
 	k := h.handler.options.Keys
 	if k == nil {

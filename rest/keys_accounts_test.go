@@ -23,7 +23,7 @@ type keyHistory struct {
 	path     string
 	handler  *Handler
 	host     Host
-	accounts map[string]bool
+	accounts map[string]bool // true for those with the scope admin
 	keys     []*promisedKey
 }
 
@@ -40,8 +40,12 @@ func (h *keyHistory) check(err error) {
 }
 
 func (h *keyHistory) configured() (all []Account) {
-	for name := range h.accounts {
-		all = append(all, Account{Name: name, Password: testSecret, Scopes: []apitypes.Scope{apitypes.ScopeAdmin}})
+	for name, isAdmin := range h.accounts {
+		scope := apitypes.ScopeRead
+		if isAdmin {
+			scope = apitypes.ScopeAdmin
+		}
+		all = append(all, Account{Name: name, Password: testSecret, Scopes: []apitypes.Scope{scope}})
 	}
 	return all
 }
@@ -85,6 +89,10 @@ func (h *keyHistory) play(r *rand.Rand, event, name string) {
 		h.check(h.handler.SetAccounts(h.configured()))
 	case "remove":
 		h.remove(name)
+		h.check(h.handler.SetAccounts(h.configured()))
+	case "demote":
+		h.remove(name)
+		h.accounts[name] = false
 		h.check(h.handler.SetAccounts(h.configured()))
 	case "remove while stopped":
 		h.remove(name)
@@ -130,10 +138,10 @@ func (h *keyHistory) verify(history ...string) {
 	}
 }
 
-// A key works exactly until the account that owns it is removed.
+// A key works exactly until the account that owns it is removed, or loses the scope admin.
 func TestKeysEndWithTheirAccount(t *testing.T) {
 	t.Parallel()
-	events := []string{"add", "add", "remove", "remove while stopped", "restart", "key of an account", "key of an account", "key of a key", "hand over"}
+	events := []string{"add", "add", "remove", "demote", "remove while stopped", "restart", "key of an account", "key of an account", "key of a key", "hand over"}
 	for _, seed := range need.Seeds(t, 3, 10, 100) {
 		h, r := newKeyHistory(t), rand.New(rand.NewPCG(seed, 0))
 		var history []string

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,13 +32,23 @@ func newAccounts(std cli.Streams) *cobra.Command {
 			})
 		})
 	cmd.Example = "  linnet accounts\n  linnet accounts add maria --scope read,publish\n  linnet accounts scopes maria admin\n  linnet accounts delete maria"
-	cmd.AddCommand(newShowListed(std, accountsPath, "an account"), newSetAccount(), newAddAccount(std), newAccountPassword(std),
+	cmd.AddCommand(newShowListed(std, accountsPath, "an account"), newSetAccount(std), newAddAccount(std), newAccountPassword(std),
 		apiCommand("scopes NAME SCOPE[,SCOPE...]", "Replace the scopes of an account", "", &apiFlags{}, 2, 2,
 			func(ctx context.Context, api *apiClient, args []string) error {
-				return api.call(ctx, http.MethodPatch, accountPath(args[0]), nil, map[string]any{"scopes": strings.Split(args[1], ",")}, nil)
+				return setScopes(ctx, std, api, args[0], strings.Split(args[1], ","))
 			}),
 		newDeleteAccount(std))
 	return cmd
+}
+
+// setScopes first asks on a terminal if the account would lose its API keys.
+func setScopes(ctx context.Context, std cli.Streams, api *apiClient, account string, scopes []string) error {
+	if _, interactive := std.Terminal(); interactive && !slices.Contains(scopes, string(apitypes.ScopeAdmin)) {
+		if err := confirmRevocation(ctx, std, api, account, "replace them with those of another account first"); err != nil {
+			return err
+		}
+	}
+	return api.call(ctx, http.MethodPatch, accountPath(account), nil, map[string]any{"scopes": scopes}, nil)
 }
 
 func newDeleteAccount(std cli.Streams) *cobra.Command {
@@ -47,7 +58,7 @@ func newDeleteAccount(std cli.Streams) *cobra.Command {
 	cmd := apiCommand("delete NAME", short, short+".\nOn a terminal, it first lists the keys and asks for confirmation.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if _, interactive := std.Terminal(); interactive && !yes && keysTo == "" {
-				if err := confirmRevocation(ctx, std, api, args[0]); err != nil {
+				if err := confirmRevocation(ctx, std, api, args[0], "use --keys-to ACCOUNT"); err != nil {
 					return err
 				}
 			}
@@ -61,7 +72,7 @@ func newDeleteAccount(std cli.Streams) *cobra.Command {
 }
 
 // confirmRevocation lists the API keys of an account, if it has any, and asks whether to revoke them.
-func confirmRevocation(ctx context.Context, std cli.Streams, api *apiClient, account string) error {
+func confirmRevocation(ctx context.Context, std cli.Streams, api *apiClient, account, remedy string) error {
 	var list struct{ Keys []apitypes.Key }
 	if err := api.call(ctx, http.MethodGet, "/keys", nil, nil, &list); err != nil {
 		return err
@@ -72,8 +83,8 @@ func confirmRevocation(ctx context.Context, std cli.Streams, api *apiClient, acc
 			owned += fmt.Sprintf("  %s  %s\n", key.ID, printableText(key.Name))
 		}
 	}
-	if owned != "" && !std.Confirm("Deleting this account revokes its API keys:\n"+owned+"Continue?") {
-		return errors.New("nothing was changed; to keep the keys, use --keys-to ACCOUNT")
+	if owned != "" && !std.Confirm("This revokes the account's API keys:\n"+owned+"Continue?") {
+		return errors.New("nothing was changed; if the keys are still needed, " + remedy)
 	}
 	return nil
 }
@@ -113,13 +124,13 @@ func newAccountPassword(std cli.Streams) *cobra.Command {
 		})
 }
 
-func newSetAccount() *cobra.Command {
+func newSetAccount(std cli.Streams) *cobra.Command {
 	var scopes []string
 	cmd := apiCommand("set NAME", "Change an account", "", &apiFlags{}, 1, 1, func(ctx context.Context, api *apiClient, args []string) error {
 		if len(scopes) == 0 {
 			return cli.Usagef("accounts set requires --scope; to change the password, use linnet accounts password NAME")
 		}
-		return api.call(ctx, http.MethodPatch, accountPath(args[0]), nil, map[string]any{"scopes": scopes}, nil)
+		return setScopes(ctx, std, api, args[0], scopes)
 	})
 	cmd.Flags().StringSliceVar(&scopes, "scope", nil, "new permissions of the account: metrics, inspect, read, publish or admin")
 	return cmd

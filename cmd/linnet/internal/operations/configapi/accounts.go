@@ -112,7 +112,7 @@ func setPassword(u *config.AdminUser, password string) error {
 
 type accountUpdate struct {
 	Password *string  `json:"password,omitempty" nullable:"false" doc:"Omit to keep the password."`
-	Scopes   []string `json:"scopes,omitempty" minItems:"1" maxItems:"5" enum:"metrics,inspect,read,publish,admin" nullable:"false" doc:"Omit to keep the scopes."`
+	Scopes   []string `json:"scopes,omitempty" minItems:"1" maxItems:"5" enum:"metrics,inspect,read,publish,admin" nullable:"false" doc:"Omit to keep the scopes. Without admin, the account's API keys are revoked."`
 }
 
 type changeAccountInput struct {
@@ -120,13 +120,17 @@ type changeAccountInput struct {
 	Body accountUpdate
 }
 
-func (a *api) changeAccount(ctx context.Context, in *changeAccountInput) (*struct{}, error) {
+func (a *api) changeAccount(ctx context.Context, in *changeAccountInput) (*apitypes.Warnings, error) {
 	if in.Body.Password == nil && in.Body.Scopes == nil {
 		return nil, huma.Error422UnprocessableEntity("set password, scopes or both")
 	}
-	return nil, a.editAccount(ctx, in.Name, func(u *config.AdminUser) (_ config.StoredChange, err error) {
+	var revoked []string
+	err := a.editAccount(ctx, in.Name, func(u *config.AdminUser) (_ config.StoredChange, err error) {
 		if in.Body.Scopes != nil {
 			u.Scopes = in.Body.Scopes
+			if !slices.Contains(u.Scopes, string(apitypes.ScopeAdmin)) {
+				revoked = a.revocations(u.Name)
+			}
 		}
 		a.host.Audit(ctx, slog.Any("scopes", scopesOf(u)), slog.Bool("new_password", in.Body.Password != nil))
 		if in.Body.Password != nil {
@@ -138,6 +142,18 @@ func (a *api) changeAccount(ctx context.Context, in *changeAccountInput) (*struc
 		}
 		return u.Change(), err
 	})
+	if err != nil {
+		return nil, err
+	}
+	return rest.Warn(revoked), nil
+}
+
+// revocations returns a warning for each API key of an account that is about to lose them.
+func (a *api) revocations(account string) (warnings []string) {
+	for _, key := range a.host.KeysOf(account) {
+		warnings = append(warnings, fmt.Sprintf("the API key %s (%s) was revoked", key.ID, key.Name))
+	}
+	return warnings
 }
 
 type removeAccountInput struct {
@@ -154,9 +170,7 @@ func (a *api) removeAccount(ctx context.Context, in *removeAccountInput) (*apity
 				return config.StoredChange{}, err
 			}
 		}
-		for _, key := range a.host.KeysOf(u.Name) {
-			revoked = append(revoked, fmt.Sprintf("the API key %s (%s) was revoked", key.ID, key.Name))
-		}
+		revoked = a.revocations(u.Name)
 		return config.StoredChange{Key: string(config.AccountList), Name: u.Name, Deleted: true}, nil
 	})
 	if err != nil {
