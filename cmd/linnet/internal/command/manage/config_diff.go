@@ -122,10 +122,11 @@ func retentionLimits(all []config.Difference) []string {
 
 const anonymousSetting = "access.anonymous"
 
-// admitsAnonymousClients reports whether the files allow anonymous clients that are refused now.
+// admitsAnonymousClients reports whether the files may allow anonymous clients that are refused now. A rule that they omit
+// depends on other settings.
 func admitsAnonymousClients(d config.Difference) bool {
 	isRule := d.ID == anonymousSetting || d.Field == "anonymous"
-	return isRule && (d.File == config.Everybody || d.File == config.Loopback && d.RunTime == config.Nobody)
+	return isRule && d.File != config.Nobody && d.RunTime != config.Everybody
 }
 
 // confirmReset shows the list, and asks unless yes is set.
@@ -139,7 +140,7 @@ func (c *apiClient) confirmReset(ctx context.Context, std cli.Streams, yes bool)
 		cli.Eprintf(std.Err, "linnet: warning: a lower limit in the files permanently deletes messages or sessions; check %s\n", printableText(strings.Join(ids, ", ")))
 	}
 	if slices.ContainsFunc(shown.Differences, admitsAnonymousClients) {
-		cli.Eprintf(std.Err, "linnet: warning: this turns authentication off, because the files allow clients to connect without a password\n")
+		cli.Eprintf(std.Err, "linnet: warning: this turns authentication off wherever the files allow clients to connect without a password\n")
 	}
 	if yes || shown.IsEmpty() {
 		return nil

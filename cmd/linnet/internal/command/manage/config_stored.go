@@ -184,7 +184,7 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 		if toFiles || overridden {
 			return errors.New("the broker is stopped; start it first, after resetting any change that prevents that by its ID")
 		}
-		if _, isInteractive := std.Terminal(); isInteractive && !yes {
+		if !yes {
 			if err := confirmStoppedReset(std, f.data, ids); err != nil {
 				return err
 			}
@@ -197,20 +197,25 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 	})
 }
 
-// confirmStoppedReset shows the definitions of the entries that a reset discards, because a stopped broker writes no audit record.
+// refusesAnonymousClients reports whether a change sets the general or a listener's rule to less than everybody.
+func refusesAnonymousClients(s config.StoredChange) bool {
+	isRule := s.Key == anonymousSetting || config.List(s.Key) == config.ListenerList && s.Fields["anonymous"] != ""
+	isOpen := s.Text == config.Everybody || strings.Contains(s.Text, "anonymous: "+config.Everybody)
+	return isRule && !isOpen && !s.Superseded
+}
+
+// confirmStoppedReset asks if a reset may turn authentication off. On a terminal, it also shows the definitions of the entries that
+// it discards, because a stopped broker writes no audit record.
 func confirmStoppedReset(std cli.Streams, dir string, ids []string) error {
 	changes, _ := localChanges(dir) // resetStopped reports both errors
 	_, removed, _ := changes.Without(ids...)
-	if slices.Contains(removed, anonymousSetting) {
-		const question = "linnet: this turns authentication off if the configuration file allows anonymous clients. Continue?"
-		if err := confirm(std, question); err != nil {
-			return err
-		}
+	changes = slices.DeleteFunc(changes, func(s config.StoredChange) bool { return !slices.Contains(removed, s.ID()) })
+	const question = "linnet: this turns authentication off if the configuration file allows anonymous clients. Continue?"
+	if slices.ContainsFunc(changes, refusesAnonymousClients) && !std.Confirm(question) {
+		return errors.New("nothing was changed; use --yes to reset without confirmation")
 	}
-	entries := slices.DeleteFunc(changes, func(s config.StoredChange) bool {
-		return s.Name == "" || s.Deleted || s.Superseded || !slices.Contains(removed, s.ID())
-	})
-	if len(entries) == 0 {
+	entries := slices.DeleteFunc(changes, func(s config.StoredChange) bool { return s.Name == "" || s.Deleted || s.Superseded })
+	if _, isInteractive := std.Terminal(); !isInteractive || len(entries) == 0 {
 		return nil
 	}
 	for _, s := range entries {
