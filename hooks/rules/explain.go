@@ -177,7 +177,10 @@ func (t *Trial) until(end time.Time) (all []Example) {
 		if !next.After(last) || next.After(end) {
 			return all
 		}
-		t.rule.advance(next, MaximumTopics, func(e Example) { all = append(all, e) })
+		t.rule.advance(next, maximumTrialResults, func(e Example) { all = append(all, e) })
 		last = next
 	}
 }
+
+// maximumTrialResults is how many results of timers a trial takes at a time.
+const maximumTrialResults = 10_000

@@ -12,15 +12,16 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// MaximumTopics is the default of StateOptions.MaximumKeys.
-const MaximumTopics = 10_000
+// standaloneMemory limits the state of a rule that does not run on a server.
+const standaloneMemory = 64 << 20
 
 // maxKeyBytes is the maximum length of a state key.
 const maxKeyBytes = 1024
 
 // StateOptions limits the state of a rule. Zero values select the defaults.
 type StateOptions struct {
-	// MaximumKeys is how many topics, or values of Per, a rule has state for; default MaximumTopics.
+	// MaximumKeys is how many topics, or values of Per, a rule has state for. By default, only the
+	// server's memory budget limits that, or 64 MiB without a server.
 	// It applies separately to windows and functions like changed(), to latest(), and to Silence.
 	// At the limit, messages with a new key fail. If one client has created more than half of the
 	// keys, the others together may still create half of the limit. Likewise, tenants with few keys
@@ -35,8 +36,11 @@ func (o StateOptions) withDefaults() (StateOptions, error) {
 	if o.MaximumKeys < 0 || o.IdleTimeout < 0 {
 		return o, &Mistake{"state", errors.New("limits must not be negative")}
 	}
-	return StateOptions{cmp.Or(o.MaximumKeys, MaximumTopics), cmp.Or(o.IdleTimeout, time.Hour)}, nil
+	return StateOptions{o.MaximumKeys, cmp.Or(o.IdleTimeout, time.Hour)}, nil
 }
+
+// keyLimit returns MaximumKeys, or a number that is never reached.
+func (o *StateOptions) keyLimit() int { return cmp.Or(o.MaximumKeys, 1<<30) }
 
 // limitError reports that a message has reached one of a rule's limits. Its text contains nothing of the message.
 type limitError string
@@ -88,10 +92,13 @@ func (q *quota) limits() *StateOptions { return q.options.Load() }
 func (q *quota) allows(t *mqtt.Tenant, bytes int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.server != nil && t != nil {
+	switch {
+	case q.server == nil:
+		return q.bytes+int64(bytes) <= standaloneMemory
+	case t != nil:
 		return t.HasMemoryFor(int64(bytes))
 	}
-	return q.server == nil || q.server.HasMemoryFor(int64(bytes))
+	return q.server.HasMemoryFor(int64(bytes))
 }
 
 // count records that the state has grown, or shrunk; t may be nil.

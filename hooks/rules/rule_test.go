@@ -294,9 +294,22 @@ func TestMemoryIsBounded(t *testing.T) {
 	if _, err := r.Apply(message(strings.Repeat("x", 2000), "1")); err == nil {
 		t.Error("a long topic is remembered")
 	}
-	for i := range rules.MaximumTopics + 1 {
-		if _, err := r.Apply(message(fmt.Sprint("t", i), "1")); (err != nil) != (i == rules.MaximumTopics) {
-			t.Fatalf("topic %d: %v", i, err)
+	apply := func(clientID string, i int) error {
+		m := message(fmt.Sprint(clientID, "/", i), "1")
+		m.ClientID = clientID
+		_, err := r.Apply(m)
+		return err
+	}
+	keys := 0
+	for keys < 200_000 && apply("gateway", keys) == nil {
+		keys++
+	}
+	if keys < 50_000 || keys == 200_000 {
+		t.Fatalf("64 MiB hold %d keys", keys)
+	}
+	for i := range 5000 {
+		if err := apply("other", i); err != nil {
+			t.Fatalf("the gateway has left room for only %d keys: %v", i, err)
 		}
 	}
 }

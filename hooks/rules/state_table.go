@@ -83,7 +83,7 @@ func (s *stateTable) add(key, clientID string) *entry {
 		c = &creator{clientID: strings.Clone(clientID)}
 		s.clients[c.clientID] = c
 	}
-	if c.keys++; c.keys > s.quota.limits().MaximumKeys/2 {
+	if c.keys++; c.keys > s.quota.limits().keyLimit()/2 {
 		s.largest = c
 	}
 	k := &entry{key: strings.Clone(key), creator: c, used: time.Now()}
@@ -128,7 +128,7 @@ func (s *stateTable) makeRoom(t *mqtt.Tenant, key, clientID string) error {
 // admits returns nil if there is room for a new key. One client may create all keys, as a gateway
 // does, but that does not lock out the others: together they can always have half of the limit.
 func (s *stateTable) admits(t *mqtt.Tenant, key, clientID string) error {
-	limit, have := s.quota.limits().MaximumKeys, s.order.Len()
+	limit, have := s.quota.limits().keyLimit(), s.order.Len()
 	isCrowdedOut := s.largest != nil && s.largest.clientID != clientID && have-s.largest.keys < limit/2
 	if len(s.keysOf) > 0 || t != nil {
 		isCrowdedOut = have >= limit && s.mayExceedLimit(t, clientID)
@@ -136,10 +136,23 @@ func (s *stateTable) admits(t *mqtt.Tenant, key, clientID string) error {
 	if have >= limit && !isCrowdedOut || have >= limit+limit/2 { // restored keys may exceed the limit, and count as one client's
 		return errManyKeys
 	}
-	if !s.quota.allows(t, s.sizeOf(key, clientID)) {
+	if !s.quota.allows(t, s.sizeOf(key, clientID)+s.headroom(clientID)) {
 		return errNoMemory
 	}
 	return nil
+}
+
+// headroom returns the memory that a client's new key must leave free if only memory limits the keys. It grows with the
+// keys of the table and of the client, so a flood is refused while other clients and other rules still have room.
+func (s *stateTable) headroom(clientID string) int {
+	if s.quota.limits().MaximumKeys > 0 {
+		return 0
+	}
+	keys := s.order.Len()
+	if c := s.clients[clientID]; c != nil {
+		keys += c.keys
+	}
+	return keys * (entryBytes / 4)
 }
 
 // setSize accounts for the message that an entry stores.

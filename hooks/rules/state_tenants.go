@@ -82,7 +82,7 @@ func (s *stateTable) keyCount(t *mqtt.Tenant) int {
 // has fewer keys than are left, so the largest tenant is refused first. The keys of a gateway do not count against the other
 // clients of its tenant.
 func (s *stateTable) mayExceedLimit(t *mqtt.Tenant, clientID string) bool {
-	limit, own := s.quota.limits().MaximumKeys, s.keyCount(t)
+	limit, own := s.quota.limits().keyLimit(), s.keyCount(t)
 	if gateway := s.largest; gateway != nil && gateway.clientID != clientID {
 		if name, _ := mqtt.SplitClientID(gateway.clientID); t != nil && name == t.Name() {
 			own -= gateway.keys
@@ -93,7 +93,7 @@ func (s *stateTable) mayExceedLimit(t *mqtt.Tenant, clientID string) bool {
 
 // isWithinShare reports whether a tenant has no more than an equal share of the keys. Others cannot replace them then.
 func (s *stateTable) isWithinShare(t *mqtt.Tenant) bool {
-	return s.keyCount(t) <= s.quota.limits().MaximumKeys/(len(s.keysOf)+1)
+	return s.keyCount(t) <= min(s.quota.limits().keyLimit(), s.order.Len())/(len(s.keysOf)+1)
 }
 
 // maximumLostSets is how many tenants have their own set of lost keys. Further ones use that of the operators.

@@ -94,7 +94,7 @@ listeners: [{id: one, durability: none, maximum_packet_size: 1KiB}, {id: two}]
 		},
 	}
 	got := mqtt.New(ServerOptions(cfg, nil)).Options()
-	got.Logger, got.Version = nil, ""
+	got.Logger, got.Version, got.AvailableMemory = nil, "", 0
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("have %+v\nwant %+v", got, want)
 	}
