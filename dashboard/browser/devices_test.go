@@ -26,18 +26,6 @@ func TestRetireDevice(t *testing.T) {
 	p.see("tbody", "truck-12")
 }
 
-func TestNewAlarmGetsNoTimerUnasked(t *testing.T) {
-	t.Parallel()
-	p := logIn(t, startBroker(t))
-	p.open("#/rule")
-	p.until("an example that follows its condition", `field('Rule YAML')?.value.includes('alarm_duration: condition')`)
-	p.fill("Rule YAML", "name: warm\nfilters: [t]\nwhen: payload > -10\nto:\n  - alarm: warm\n")
-	p.click("Save and enable")
-	p.see("dialog", "expires on a timer")
-	p.click("Save anyway")
-	p.see(".state", "The rule is running")
-}
-
 func TestTablesFitALaptop(t *testing.T) {
 	t.Parallel()
 	b, long := startBroker(t), strings.Repeat("long_name_", 6)

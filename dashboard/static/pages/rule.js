@@ -16,14 +16,7 @@ when: payload.temp > 30
 to:
   - publish: alarms/\${topic[1]}
   - alarm: it is too hot at \${topic}
-    alarm_duration: condition
 `;
-
-/** A new rule should choose how its alarm ends, because the default is a timer. @param {string} text */
-function timerWarnings(text) {
-  const hasDefaultTimer = /(^|[-{,])\s*alarm:/m.test(text) && !text.includes('alarm_duration');
-  return hasDefaultTimer ? ['This alarm expires on a timer, even if the problem continues. To make it last until a message resolves it, add “alarm_duration: condition” below “alarm”.'] : [];
-}
 
 /**
  * A menu of the manual's recipes.
@@ -51,7 +44,6 @@ export const rule = (view) => entryPage(view, list, (file, written) => {
   const { query, signal } = view;
   const editor = entryEditor({
     list, file, written, example: example(query.get('filter') ?? 'sensors/+/temp'), signal, changed: () => { trial.changed(); },
-    concerns: /** @returns {Promise<string[]>} */ async () => (written ? [] : timerWarnings(editor.text())),
   });
   const trial = tryDraft(editor.text, signal);
   return h('div', { class: 'split even' }, editor.card({
@@ -61,7 +53,7 @@ export const rule = (view) => entryPage(view, list, (file, written) => {
       h('button', { type: 'button', class: 'main', onclick: () => editor.save(written?.enabled ? {} : { enabled: true }) }, written?.enabled ? 'Save' : 'Save and enable'),
       !written?.enabled && h('button', { type: 'button', onclick: () => editor.save({ enabled: false }) }, 'Save as disabled'),
     ],
-    hint: ['To be notified, add ', h('code', {}, '- {alarm: "TEXT", alarm_duration: condition}'), ' under ', h('code', {}, 'to'), '; the alarm lasts until a message no longer meets the condition. ',
+    hint: ['To be notified, add ', h('code', {}, '- {alarm: "TEXT"}'), ' under ', h('code', {}, 'to'), '; the alarm lasts until a message no longer meets the condition. ',
       'To call a URL or write to a database, ', h('a', { href: to(['bridge']) }, 'create a bridge'), ' without filters, and add ', h('code', {}, '- bridge: NAME'), ' under ', h('code', {}, 'to'), '. ',
       'See the manual for ', h('a', { href: 'docs/rule-recipes.html', target: 'linnet-manual' }, 'recipes'), ' with sample traffic, and for the ',
       h('a', { href: 'docs/rule-reference.html#expressions', target: 'linnet-manual' }, 'expression syntax'), '.'],

@@ -68,8 +68,9 @@ type RuleState struct {
 func (s *RuleState) keys() Keys {
 	return Keys{
 		{
-			"maximum_keys", Number(&s.MaximumKeys, 10_000, 1, 100_000_000),
-			"Maximum number of keys (topics, or values of per) for which the rule holds state. At the limit, messages with a new key fail and an alarm is raised.",
+			"maximum_keys", or(Number(&s.MaximumKeys, 0, 1, 100_000_000), &s.MaximumKeys, "none").defaulting("none"),
+			"Maximum number of keys (topics, or values of per) for which the rule holds state. At the limit, messages with a new key fail and an alarm is raised. " +
+				"limits.memory_budget always applies.",
 		},
 		{
 			"idle_timeout", Duration(&s.IdleTimeout, time.Hour, time.Second, 366*day, time.Second),
@@ -90,7 +91,7 @@ type RuleTarget struct {
 	Key    string // template; "" is as the bridge says
 
 	Alarm         string        // template of its text
-	AlarmDuration time.Duration // 0 depends on the kind of rule; see also FollowsCondition
+	AlarmDuration time.Duration // 0 depends on the kind of rule; see also Rule.AlarmFollowsCondition
 
 	Payload string // template; "" is the payload as the rule made it
 }
@@ -202,8 +203,8 @@ func (t *RuleTarget) keys() Keys {
 		},
 		{
 			"alarm_duration", t.alarmDuration(),
-			"How long the alarm lasts. condition (recommended): until a message on the topic no longer meets the rule's condition. " +
-				"A duration: the alarm expires this long after the rule's last output for the topic. auto: 15 minutes, or 30 days with silence. " +
+			"How long the alarm lasts. condition: until a message on the topic no longer meets the rule's condition. " +
+				"A duration: the alarm expires this long after the rule's last output for the topic. auto: condition if the rule allows that, and otherwise 15 minutes. " +
 				"With silence, the topic's next message always resolves the alarm.",
 		},
 	}
@@ -226,8 +227,11 @@ func (v *validation) rules() {
 		}
 		for j := range r.To {
 			v.ruleTarget(Element(path+".to", j), &r.To[j])
-			if r.To[j].FollowsCondition() {
-				v.conditionAlarm(Element(path+".to", j)+".alarm_duration", r)
+			if r.To[j].AlarmDuration != whileCondition {
+				continue
+			}
+			if why := r.whyAlarmNeedsTimer(); why != "" {
+				v.add(Element(path+".to", j)+".alarm_duration", "%s", why)
 			}
 		}
 	}

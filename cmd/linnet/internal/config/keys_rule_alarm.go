@@ -10,12 +10,15 @@ import (
 // whileCondition is the AlarmDuration for the word "condition".
 const whileCondition time.Duration = -1
 
-// FollowsCondition reports whether the target is an alarm that lasts as long as the rule's condition, and has no timer.
-func (t *RuleTarget) FollowsCondition() bool { return t.AlarmDuration == whileCondition }
+// AlarmFollowsCondition reports whether the rule has an alarm that lasts as long as its condition, and has no timer.
+func (r *Rule) AlarmFollowsCondition() bool {
+	t := r.AlarmTarget()
+	return t != nil && (t.AlarmDuration == whileCondition || t.AlarmDuration == 0 && r.whyAlarmNeedsTimer() == "")
+}
 
 func (t *RuleTarget) alarmDuration() *Scalar {
 	timer := or(Duration(&t.AlarmDuration, 0, time.Minute, 366*day, time.Second), &t.AlarmDuration, "auto")
-	return timer.orZero("condition", t.FollowsCondition, func() { t.AlarmDuration = whileCondition }).defaulting("auto")
+	return timer.orZero("condition", func() bool { return t.AlarmDuration == whileCondition }, func() { t.AlarmDuration = whileCondition }).defaulting("auto")
 }
 
 // AlarmTarget returns the rule's target that raises an alarm, or nil.
@@ -26,24 +29,24 @@ func (r *Rule) AlarmTarget() *RuleTarget {
 	return nil
 }
 
-// conditionAlarm rejects the rules whose alarm would never be resolved, or would be resolved while the problem lasts.
-func (v *validation) conditionAlarm(path string, r *Rule) {
+// whyAlarmNeedsTimer returns why the rule's alarm would never be resolved, or would be resolved while the problem lasts, or "".
+func (r *Rule) whyAlarmNeedsTimer() string {
 	switch {
 	case r.Window > 0, r.Per != "", r.Envelope:
-		v.add(path, "condition follows the messages of one topic, so it cannot be combined with window, per or envelope; publish the result, and raise the alarm in a second rule")
+		return "condition follows the messages of one topic, so it cannot be combined with window, per or envelope; publish the result, and raise the alarm in a second rule"
 	case r.isOnOutcomes():
-		v.add(path, "condition follows the messages of one topic, so it cannot be combined with outcomes; set a duration")
+		return "condition follows the messages of one topic, so it cannot be combined with outcomes; set a duration"
 	case r.Silence > 0:
 	case r.When == "" && r.Split == "":
-		v.add(path, "condition requires when or silence, for example when: payload > 30")
+		return "condition requires when or silence, for example when: payload > 30"
 	case detectsCrossing(r.When), changedCall.MatchString(r.When):
-		v.add(path, "when is true only at a change, so the next message would resolve the alarm; remove previous() or changed(), as in when: payload > 30")
+		return "when is true only at a change, so the next message would resolve the alarm; remove previous() or changed(), as in when: payload > 30"
 	}
+	return ""
 }
 
 var (
 	changedCall = regexp.MustCompile(`\bchanged\s*\(`)
-	heldCall    = regexp.MustCompile(`\bheld\s*\(`)
 	// previousComparison captures the first argument of previous(), and the operator after the call.
 	previousComparison = regexp.MustCompile(`previous\(((?:[^,()]|\([^()]*\))+)[^()]*\)(<|>|==|!=)`)
 	oppositeOperators  = map[string]string{"<": ">", ">": "<", "==": "!=", "!=": "=="}
@@ -58,23 +61,17 @@ func detectsCrossing(when string) bool {
 	})
 }
 
-// AlarmAdvice describes how the end of the rule's alarm may surprise, or returns "". serious means that the alarm
-// expires even while messages keep reporting the problem.
-func (r *Rule) AlarmAdvice() (advice string, serious bool) {
+// AlarmWarning returns how to fix a rule whose alarm expires even while messages keep reporting the problem, or "".
+func (r *Rule) AlarmWarning() string {
 	const firesOnce = "the rule fires only once, so its alarm expires even if the problem continues; "
 	switch t := r.AlarmTarget(); {
-	case t == nil, t.FollowsCondition(), r.When == "", r.isOnOutcomes(), r.Silence > 0, r.Window > 0, r.Per != "", r.Envelope:
-		return "", false
+	case t == nil, t.AlarmDuration == whileCondition, r.isOnOutcomes(), r.Silence > 0, r.Window > 0, r.Per != "", r.Envelope:
 	case detectsCrossing(r.When):
-		return firesOnce + "remove the comparison with previous() from when, and set alarm_duration: condition", true
-	case t.AlarmDuration != 0: // the timer is intended
-		return "", false
-	case changedCall.MatchString(r.When):
-		return firesOnce + "remove changed() from when and set alarm_duration: condition, or set a duration to keep the timer", true
-	case heldCall.MatchString(r.When):
-		return firesOnce + "set alarm_duration: condition", true
+		return firesOnce + "remove the comparison with previous() from when, and set no alarm_duration"
+	case t.AlarmDuration == 0 && changedCall.MatchString(r.When):
+		return firesOnce + "remove changed() from when, or set alarm_duration to keep the timer"
 	}
-	return "the alarm expires 15 minutes after the last matching message; set alarm_duration: condition to make it last until the value is back to normal", false
+	return ""
 }
 
 // ParseRule returns the rule that some YAML describes, or nil if that is invalid.
@@ -87,7 +84,7 @@ func ParseRule(text string) *Rule {
 
 func (c *Config) ruleAlarmWarnings() (all []string) {
 	for i := range c.Rules {
-		if advice, serious := c.Rules[i].AlarmAdvice(); serious {
+		if advice := c.Rules[i].AlarmWarning(); advice != "" {
 			all = append(all, "rule "+c.Rules[i].Name+": "+advice)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestRuleAlarmsThatWouldMislead(t *testing.T) {
@@ -13,7 +14,7 @@ func TestRuleAlarmsThatWouldMislead(t *testing.T) {
 		{crossing, "auto", "warning: rule r: the rule fires only once"},
 		{crossing, "1h", "remove the comparison with previous()"},
 		{"when: 'previous(float(payload.t))>=5 and float(payload.t)<5'", "auto", "warning"},
-		{`when: 'held(payload == 1, "5m")'`, "auto", "warning"},
+		{`when: 'held(payload == 1, "5m")'`, "auto", ""},
 		{"when: changed(payload)", "auto", "warning"},
 		{"when: changed(payload)", "5m", ""},
 		{"when: payload > 30", "auto", ""},
@@ -37,6 +38,22 @@ func TestRuleAlarmsThatWouldMislead(t *testing.T) {
 		}
 		if !strings.Contains(have, tt.want) || (have == "") != (tt.want == "") {
 			t.Errorf("%s, %s: have %q, want %q", tt.settings, tt.duration, have, tt.want)
+		}
+	}
+}
+
+func TestAlarmFollowsItsConditionWhereverItCan(t *testing.T) {
+	t.Parallel()
+	for settings, want := range map[string]bool{
+		"when: payload > 30": true, `when: 'held(payload == 1, "5m")'`: true, "silence: 1m": true,
+		"value: payload": false, "when: changed(payload)": false, "window: 1m, when: window.count > 1": false,
+	} {
+		r := ParseRule("{name: r, filters: [a], " + settings + ", to: [{alarm: x}]}")
+		if r.AlarmFollowsCondition() != want {
+			t.Errorf("%s: want %t", settings, want)
+		}
+		if r.To[0].AlarmDuration = time.Hour; r.AlarmFollowsCondition() {
+			t.Errorf("%s: the timer is ignored", settings)
 		}
 	}
 }

@@ -68,7 +68,7 @@ var foreignWords = []struct{ commands, words, answer string }{
 	{"linnet clients", "kick kill", "use linnet clients disconnect CLIENT"},
 	{"linnet clients", "remove delete rm", "use linnet clients retire CLIENT to remove a device with its user and session, or linnet sessions delete CLIENT for the session alone"},
 	{"linnet", "device devices retire", "use linnet clients --all to list devices, and linnet clients retire CLIENT to remove one"},
-	{"linnet alarms", "add create set", "rules raise your own alarms, for example: linnet rules add silent filters=sensors/pump silence=10m 'to.alarm=${topic} is silent' to.alarm_duration=condition"},
+	{"linnet alarms", "add create set", "rules raise your own alarms, for example: linnet rules add silent filters=sensors/pump silence=10m 'to.alarm=${topic} is silent'"},
 	{"linnet sessions", "remove rm kill clear", "use linnet sessions delete CLIENT"},
 	{"linnet retained", "remove rm clear", "use linnet retained delete TOPIC"},
 	{"linnet clients, linnet sessions", "ls", "did you mean list?"},

@@ -26,8 +26,8 @@ type entryCommands struct {
 var entryExamples = map[string][]string{
 	"rules add": {
 		"hot 'filters=sensors/+/temp' 'when=payload.temp > 30' 'to.publish=alarms/${topic[1]}'",
-		"warm filters=freezer/temp 'when=payload > -10' 'to.alarm=the freezer is warm' to.alarm_duration=condition",
-		"silent 'filters=sensors/#' silence=10m 'to.alarm=${topic} is silent' to.alarm_duration=condition",
+		"warm filters=freezer/temp 'when=payload > -10' 'to.alarm=the freezer is warm'",
+		"silent 'filters=sensors/#' silence=10m 'to.alarm=${topic} is silent'",
 	},
 	"rules set": {"hot 'when=payload.temp > 35'"},
 	"bridges add": {

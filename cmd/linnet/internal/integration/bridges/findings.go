@@ -87,11 +87,8 @@ func (fs *findings) target(r *config.Rule, number int, sources *rules.Sources) (
 		return nil, &rules.Mistake{Option: "alarm", Err: errors.New("a rule can have only one alarm; create another rule")}
 	}
 	name, lasts := r.Name, cmp.Or(r.To[number].AlarmDuration, 15*time.Minute)
-	switch {
-	case r.To[number].FollowsCondition():
+	if r.AlarmFollowsCondition() {
 		lasts = 0
-	case r.Silence > 0:
-		lasts = cmp.Or(r.To[number].AlarmDuration, 30*24*time.Hour)
 	}
 	target := &alarmTarget{findings: fs, applyLocked: func(m *bridge.Message) { fs.raiseLocked(name, m, lasts) }}
 	if followsMessages(r) {
@@ -278,7 +275,7 @@ func (rs *Rules) endReason(f *finding) string {
 		return apitypes.AlarmResolved
 	case hasTimer && !time.Now().Before(f.Until):
 		return apitypes.AlarmExpired
-	case !hasTimer && !r.config.AlarmTarget().FollowsCondition():
+	case !hasTimer && !r.config.AlarmFollowsCondition():
 		return apitypes.AlarmWithdrawn
 	}
 	return ""

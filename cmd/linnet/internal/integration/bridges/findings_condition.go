@@ -21,8 +21,7 @@ type conditionAlarm struct {
 
 // followsMessages reports whether a rule's alarm depends on the last message of each topic.
 func followsMessages(r *config.Rule) bool {
-	t := r.AlarmTarget()
-	return t != nil && t.FollowsCondition() && r.Silence == 0
+	return r.AlarmFollowsCondition() && r.Silence == 0
 }
 
 // probeAlarm returns the rules.Probes of an alarm that follows messages.
@@ -37,7 +36,7 @@ func probeAlarm(r *config.Rule) []rules.Probe {
 	return rules.Probes(o)
 }
 
-// AlarmAdvice is config.Rule.AlarmAdvice, and also shows an incomplete message that resolves the alarm.
+// AlarmAdvice shows an incomplete message that resolves the alarm, or else returns config.Rule.AlarmWarning, which is serious.
 func AlarmAdvice(r *config.Rule) (advice string, serious bool) {
 	for _, p := range probeAlarm(r) {
 		if !p.Unmet {
@@ -51,7 +50,8 @@ func AlarmAdvice(r *config.Rule) (advice string, serious bool) {
 			"test only one field, as in payload.bar > 8, or let another rule select the readings with when, and publish the condition as its value " +
 			"to a separate topic, for an alarm with when: payload == true", false
 	}
-	return r.AlarmAdvice()
+	warning := r.AlarmWarning()
+	return warning, warning != ""
 }
 
 // observer returns the conditionAlarm of a rule for which followsMessages is true.

@@ -113,7 +113,7 @@ func TestAlarmFollowsItsConditionInRandomHistories(t *testing.T) {
 }
 
 func searchAlarmHistory(t *testing.T, r *rand.Rand) {
-	s, limit := newAlarmSite(t, alarmRule("when: payload > 30", "condition")), 30
+	s, limit := newAlarmSite(t, alarmRule("when: payload > 30", "auto")), 30
 	want, starts, last := map[string]string{}, map[string]int{}, map[string]string{}
 	for step := range 60 {
 		topic := fmt.Sprint("t", r.IntN(3))

@@ -17,6 +17,7 @@ var items = slices.Concat(
 	sessionItems,
 	outsideItems,
 	memoryItems,
+	ruleAlarmItems,
 )
 
 var generalItems = []item{
