@@ -18,10 +18,11 @@ import (
 // expression is a compiled expression that can be evaluated on messages.
 type expression struct {
 	plain, traced code
-	strict        code        // see errUnknown; nil outside the rule's condition
-	site          *site       // the whole expression
-	reads         []*accessor // the parts of a message it refers to
-	atEnd         bool        // it refers to a window, so it is evaluated when the window ends
+	strict        code          // see errUnknown; nil outside the rule's condition
+	alternatives  []alternative // likewise
+	site          *site         // the whole expression
+	reads         []*accessor   // the parts of a message it refers to
+	atEnd         bool          // it refers to a window, so it is evaluated when the window ends
 }
 
 // value evaluates the expression for a message.
@@ -151,6 +152,7 @@ func (c *compiler) build(node ast.Node) (*expression, reflect.Type, error) {
 	x.plain, x.traced = (&builder{compiler: c}).code(node), (&builder{compiler: c, traced: true}).code(node)
 	if c.option == c.fields.option {
 		x.strict = (&builder{compiler: c, strict: true}).code(node)
+		x.alternatives = c.alternativesOf(node)
 	}
 	return x, gives, c.err
 }

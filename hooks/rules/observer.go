@@ -30,7 +30,7 @@ func (r *Rule) notify(in *evalContext, k *entry, payloads [][]byte) {
 	switch o := r.observer.Load(); {
 	case o == nil, deletesRetained(&in.message):
 	case len(payloads) > 0:
-		(*o).Met(&in.message, payloads[len(payloads)-1])
+		r.notifyMet(in, *o, payloads[len(payloads)-1])
 	case k != nil && r.isSustained(in, k):
 	default:
 		(*o).Unmet(in.message.Topic)
@@ -79,6 +79,7 @@ func (r *Rule) decideAndNotify(in *evalContext, k *entry) ([][]byte, error) {
 	if err == nil {
 		r.notify(in, k, payloads)
 	} else if r.fields.isConditionError(err) && r.dependsOnMissing(in) {
+		r.notifyUndecided(in)
 		return nil, nil
 	}
 	return payloads, err

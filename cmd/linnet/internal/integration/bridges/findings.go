@@ -43,6 +43,8 @@ type finding struct {
 	Until time.Time `json:"until"` // zero while it follows the rule's condition
 	// EndReason is set once the alarm has ended. Until is then the time of its end.
 	EndReason string `json:"end_reason,omitzero"`
+	// Causes are the alternatives of the condition that were true when last decided; empty if that is unknown.
+	Causes []string `json:"causes,omitzero"`
 
 	stored time.Time // the value of Until in the store
 	hidden bool      // as of the last call of alarms
@@ -132,7 +134,7 @@ func (fs *findings) raiseLocked(rule string, m *bridge.Message, lasts time.Durat
 
 // endLocked ends an active alarm.
 func (fs *findings) endLocked(f *finding, reason string) {
-	f.Until, f.EndReason = time.Now(), reason
+	f.Until, f.EndReason, f.Causes = time.Now(), reason, nil
 	fs.lastEnd = slices.MaxFunc([]time.Time{fs.lastEnd, fs.lastMet, f.Until.Round(0)}, time.Time.Compare)
 	fs.unsaved[f.key()] = f
 	fs.saveSoonLocked()

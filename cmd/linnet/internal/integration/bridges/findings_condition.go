@@ -1,6 +1,7 @@
 package bridges
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -66,7 +67,10 @@ func (fs *findings) observer(r *config.Rule, sources *rules.Sources) (rules.Obse
 }
 
 // Met implements rules.Observer.
-func (c *conditionAlarm) Met(m *bridge.Message, payload []byte) {
+func (c *conditionAlarm) Met(m *bridge.Message, payload []byte) { c.MetBy(m, payload, nil, nil) }
+
+// MetBy implements rules.AlternativesObserver.
+func (c *conditionAlarm) MetBy(m *bridge.Message, payload []byte, met, open []string) {
 	output := *m
 	output.Payload = payload
 	alarm, err := c.text.Rewrite(&output)
@@ -79,8 +83,41 @@ func (c *conditionAlarm) Met(m *bridge.Message, payload []byte) {
 	if m.At.After(fs.lastMet) {
 		fs.lastMet = m.At.Round(0)
 	}
-	if !fs.tenants.OfTopic(m.Topic).Deleted() {
-		fs.raiseLocked(c.rule, alarm, 0)
+	if fs.tenants.OfTopic(m.Topic).Deleted() {
+		return
+	}
+	causes := append(fs.findLocked(c.rule, m.Topic).causesAmong(open), met...)
+	fs.raiseLocked(c.rule, alarm, 0)
+	if f := fs.findLocked(c.rule, m.Topic); f != nil {
+		fs.setCausesLocked(f, causes)
+	}
+}
+
+// Undecided implements rules.AlternativesObserver. The alarm ends once none of its causes is left.
+func (c *conditionAlarm) Undecided(topic string, open []string) {
+	fs := c.findings
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	f := fs.findLocked(c.rule, topic)
+	if causes := f.causesAmong(open); len(causes) > 0 {
+		fs.setCausesLocked(f, causes)
+	} else if f.isActive() {
+		fs.endLocked(f, apitypes.AlarmResolved)
+	}
+}
+
+// causesAmong returns the alternatives that may be causes of the alarm; f may be nil.
+func (f *finding) causesAmong(alternatives []string) []string {
+	if !f.isActive() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(alternatives), func(a string) bool { return len(f.Causes) > 0 && !slices.Contains(f.Causes, a) })
+}
+
+func (fs *findings) setCausesLocked(f *finding, causes []string) {
+	if slices.Sort(causes); !slices.Equal(f.Causes, causes) {
+		f.Causes, fs.unsaved[f.key()] = causes, f
+		fs.saveSoonLocked()
 	}
 }
 
@@ -106,3 +143,5 @@ func (c *conditionAlarm) recoverLocked(m *bridge.Message) {
 func (fs *findings) findLocked(rule, topic string) *finding {
 	return fs.byRule[rule][textfile.Excerpt(topic, maxFindingText)]
 }
+
+var _ rules.AlternativesObserver = (*conditionAlarm)(nil)

@@ -191,7 +191,7 @@ func TestHowRuleAlarmsEnd(t *testing.T) {
 		{"months of silence", "silence: 150s", "condition", func(s *alarmSite) { s.stop(); <-time.After(1000 * time.Hour); s.restart() }, ""},
 		{"deleted rule", hot, "condition", edit("rules: []"), "withdrawn"},
 		{"other filter", hot, "condition", edit(strings.Replace(alarmRule(hot, "condition"), "+", "x", 1)), "withdrawn"},
-		{"back to a timer", hot, "condition", edit(alarmRule(hot, "auto")), "withdrawn"},
+		{"back to a timer", hot, "condition", edit(alarmRule(hot, "15m")), "withdrawn"},
 		{"from a timer", hot, "auto", edit(alarmRule(hot, "condition")), "resolved"},
 		{"held has fired", `when: 'held(payload > 30, "1m")'`, "condition", reading("41"), ""},
 		{"lasts has no state", hot, "condition", edit(alarmRule(`when: 'lasts(payload > 20, "1h")'`, "condition")), ""},

@@ -1,0 +1,41 @@
+package bridges
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// The promise: whichever fields the messages have, the alarm is active exactly if the last value of some field is too high.
+func TestAlarmFollowsEachAlternativeInRandomHistories(t *testing.T) {
+	t.Parallel()
+	for _, seed := range need.Seeds(t, 3, 8, 1000) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r, s := rand.New(rand.NewPCG(seed, 1)), newAlarmSite(t, alarmRule("when: payload.a > 8 || payload.b > 8 or payload.c > 8", "auto"))
+				last, sent := make([]int, 1+seed%3), []string{} // some devices lack fields altogether
+				for range 50 {
+					var fields []string
+					for i := range last {
+						if r.IntN(2) == 0 {
+							last[i] = r.IntN(13)
+							fields = append(fields, fmt.Sprintf(`"%c": %d`, 'a'+i, last[i]))
+						}
+					}
+					sent = append(sent, "{"+strings.Join(fields, ", ")+"}")
+					if s.publish("t", sent[len(sent)-1]); r.IntN(10) == 0 {
+						s.restart()
+					}
+					if isActive := len(s.active()) > 0; isActive != (slices.Max(last) > 8) {
+						t.Fatalf("active: %t, after %v", isActive, sent)
+					}
+				}
+			})
+		})
+	}
+}

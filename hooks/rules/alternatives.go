@@ -1,0 +1,80 @@
+package rules
+
+import (
+	"bytes"
+
+	"github.com/expr-lang/expr/ast"
+
+	"github.com/linnetmq/linnet/hooks/bridge"
+)
+
+// AlternativesObserver is an Observer that follows each alternative of a When such as payload.a > 8 || payload.b > 8, for
+// devices that omit some of its fields. Alternatives are identified by their text, and open ones are those that a
+// message does not decide. It requires Options.SkipMissingFields, and a rule without calls such as held.
+type AlternativesObserver interface {
+	Observer
+	// MetBy replaces Met, and also reports the alternatives that are true.
+	MetBy(m *bridge.Message, payload []byte, met, open []string)
+	// Undecided is called for a message for which all alternatives are false, except for some open ones.
+	Undecided(topic string, open []string)
+}
+
+// alternative is an operand of the || operators at the top of a condition.
+type alternative struct {
+	text   string
+	strict code
+}
+
+func (c *compiler) alternativesOf(node ast.Node) []alternative {
+	if n, ok := node.(*ast.BinaryNode); ok && (n.Operator == "||" || n.Operator == "or") {
+		return append(c.alternativesOf(n.Left), c.alternativesOf(n.Right)...)
+	}
+	return []alternative{{node.String(), (&builder{compiler: c, strict: true}).code(node)}}
+}
+
+// alternativesObserver returns the rule's observer if it can follow the alternatives, and otherwise nil.
+func (r *Rule) alternativesObserver() AlternativesObserver {
+	if r.observer == nil || r.when == nil || len(r.when.alternatives) < 2 || len(r.calls) > 0 || !r.fields.enabled.Load() {
+		return nil
+	}
+	var found AlternativesObserver
+	if o := r.observer.Load(); o != nil {
+		found, _ = (*o).(AlternativesObserver)
+	}
+	return found
+}
+
+// weighAlternatives returns the alternatives that are true for a message, and those that it does not decide.
+func (r *Rule) weighAlternatives(in *evalContext) (met, open []string) {
+	for _, a := range r.when.alternatives {
+		v, err := a.strict(in)
+		switch holds, _ := v.(bool); {
+		case err != nil:
+			open = append(open, a.text)
+		case holds:
+			met = append(met, a.text)
+		}
+	}
+	return met, open
+}
+
+// notifyMet reports a message that has passed.
+func (r *Rule) notifyMet(in *evalContext, o Observer, payload []byte) {
+	follower := r.alternativesObserver()
+	if follower == nil {
+		o.Met(&in.message, payload)
+		return
+	}
+	payload = bytes.Clone(payload) // it may be in the context's memory, which an evaluation reuses
+	met, open := r.weighAlternatives(in)
+	follower.MetBy(&in.message, payload, met, open)
+}
+
+// notifyUndecided reports a message whose result depends on a field that it lacks.
+func (r *Rule) notifyUndecided(in *evalContext) {
+	if follower := r.alternativesObserver(); follower != nil {
+		if met, open := r.weighAlternatives(in); len(met) == 0 {
+			follower.Undecided(in.message.Topic, open)
+		}
+	}
+}
