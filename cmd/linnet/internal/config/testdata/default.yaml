@@ -2037,8 +2037,9 @@ sparkplug: false
   #   # Limits on the state used by windows, silence, and functions such as changed() and latest().
   #   state:
   #     # Maximum number of keys (topics, or values of per) for which the rule holds state. At the limit,
-  #     # messages with a new key fail and an alarm is raised. Allowed: an integer from 1 to 100000000.
-  #     maximum_keys: 10000
+  #     # messages with a new key fail and an alarm is raised. limits.memory_budget always applies. Allowed:
+  #     # an integer from 1 to 100000000, or none.
+  #     maximum_keys: none
   #     # Time that a key must be idle before a new key can replace it. Keys are evicted only when the state
   #     # is full. Allowed: a duration from 1s to 366d, such as 10s, 5m or 1h30m, in whole seconds.
   #     idle_timeout: 1h

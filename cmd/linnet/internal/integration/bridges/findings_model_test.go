@@ -192,7 +192,7 @@ func TestHowRuleAlarmsEnd(t *testing.T) {
 		{"deleted rule", hot, "condition", edit("rules: []"), "withdrawn"},
 		{"other filter", hot, "condition", edit(strings.Replace(alarmRule(hot, "condition"), "+", "x", 1)), "withdrawn"},
 		{"back to a timer", hot, "condition", edit(alarmRule(hot, "15m")), "withdrawn"},
-		{"from a timer", hot, "auto", edit(alarmRule(hot, "condition")), "resolved"},
+		{"from a timer", hot, "15m", edit(alarmRule(hot, "condition")), "resolved"},
 		{"held has fired", `when: 'held(payload > 30, "1m")'`, "condition", reading("41"), ""},
 		{"lasts has no state", hot, "condition", edit(alarmRule(`when: 'lasts(payload > 20, "1h")'`, "condition")), ""},
 		{"hysteresis has no state", hot, "condition", edit(alarmRule("when: 'hysteresis(payload, 25, 30)'", "condition")), ""},
