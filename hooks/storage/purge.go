@@ -65,8 +65,11 @@ func (s *Store) purgeBatch() (more bool, err error) {
 	if err != nil || p.failed != nil || !more {
 		return false, firstOf(err, p.failed)
 	}
-	defer s.sweep.recordRemoval()
-	return true, s.await(&p.batch, kv.Lazy)
+	err = s.await(&p.batch, kv.Lazy)
+	if s.sweep.recordRemoval(); p.hasLongRange { // its shared bodies are too many for the tracker
+		s.sweep.hurry()
+	}
+	return true, err
 }
 
 func firstOf(a, b error) error {
@@ -82,6 +85,8 @@ type purgePass struct {
 	batch  kv.Batch
 	keys   int
 	failed error
+
+	hasLongRange bool // one range has filled most of the batch
 }
 
 // session removes the records of the session that a tombstone names, and the tombstone too if none is left.
@@ -104,7 +109,7 @@ func (p *purgePass) session(tombstone []byte) bool {
 // range at once, but reads get slower with each recently deleted range. It
 // reports whether the range is now empty.
 func (p *purgePass) remove(from, to []byte) bool {
-	room := purgeBatchKeys - p.keys
+	room, isFirst := purgeBatchKeys-p.keys, p.keys < purgeBatchKeys/2
 	p.failed = p.store.committer.Range(from, to, false, func(key, _ []byte) bool {
 		p.keys++
 		room--
@@ -114,7 +119,7 @@ func (p *purgePass) remove(from, to []byte) bool {
 	if p.failed != nil || room > 0 {
 		return p.failed == nil
 	}
-	if p.store.rangeDeletes {
+	if p.hasLongRange = isFirst; p.store.rangeDeletes {
 		p.batch.DeleteRange(from, to)
 	}
 	return false

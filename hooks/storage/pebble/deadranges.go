@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,8 +19,9 @@ import (
 type deadRanges struct {
 	wake chan struct{} // capacity 1; signaled when a range is added
 
-	mu    sync.Mutex
-	byRun map[string]keySpan // one span covers all ranges of a run, see storage.RunEnd
+	mu     sync.Mutex
+	byRun  map[string]keySpan // one span covers all ranges of a run, see storage.RunEnd
+	queues keySpan            // covers the deleted ranges of queues; see flushDeadQueues
 }
 
 type keySpan struct{ from, to string }
@@ -37,9 +39,30 @@ const (
 // add records the ranges that a committed batch has deleted.
 func (d *deadRanges) add(b *kv.Batch) {
 	for op := range b.Ops() {
-		if op.Kind == kv.DeleteRange && storage.IsNote(op.Key) && string(op.Key) < string(op.Value) {
+		switch {
+		case op.Kind != kv.DeleteRange || string(op.Key) >= string(op.Value):
+		case storage.IsNote(op.Key):
 			d.extend(string(storage.RunEnd(op.Key)), keySpan{string(op.Key), string(op.Value)})
+		case len(op.Key) > 0 && slices.Contains(storage.QueuePrefixes(), op.Key[0]):
+			d.extendQueues(keySpan{string(op.Key), string(op.Value)})
 		}
+	}
+}
+
+func (d *deadRanges) extendQueues(span keySpan) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if old := d.queues; old.from != "" {
+		span = keySpan{min(old.from, span.from), max(old.to, span.to)}
+	}
+	d.queues = span
+	d.signal()
+}
+
+func (d *deadRanges) signal() {
+	select {
+	case d.wake <- struct{}{}:
+	default:
 	}
 }
 
@@ -52,10 +75,7 @@ func (d *deadRanges) extend(run string, span keySpan) {
 		clear(d.byRun)
 	}
 	d.byRun[run] = span
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	d.signal()
 }
 
 // compactDeadRanges runs from Open until ctx is canceled. The fence may block it forever.
@@ -69,8 +89,10 @@ func (s *Store) compactDeadRanges(ctx context.Context) {
 		}
 		began := time.Now()
 		d.mu.Lock()
-		spans := maps.Clone(d.byRun)
+		spans, queues := maps.Clone(d.byRun), d.queues
+		d.queues = keySpan{}
 		d.mu.Unlock()
+		s.flushDeadQueues(queues)
 		var pause time.Duration
 		for run, span := range spans {
 			if errors.Is(s.compactDeadRun(ctx, run, span), errNoRoom) {
@@ -78,6 +100,21 @@ func (s *Store) compactDeadRanges(ctx context.Context) {
 			}
 		}
 		retry.Wait(ctx.Done(), max(pause, deadPause*time.Since(began)))
+	}
+}
+
+// flushDeadQueues frees the space of large queues that were deleted. They fill whole tables, which Pebble drops without
+// reading them as soon as the deletion is in a table too. In a quiet store, that could take days.
+func (s *Store) flushDeadQueues(span keySpan) {
+	if span.from == "" {
+		return
+	}
+	size, err := s.db.EstimateDiskUsage([]byte(span.from), []byte(span.to))
+	if err == nil && size >= deadBytes && s.mayCompact() {
+		_, err = s.db.AsyncFlush()
+	}
+	if err != nil {
+		s.opts.Logger.Error("cannot reclaim space from deleted records", "store", s.opts.Dir, "err", err)
 	}
 }
 
