@@ -50,7 +50,7 @@
 //  8. Persist. Sessions, their queues and retained messages survive a restart only with [Options.Store].
 //     The default engine is [github.com/linnetmq/linnet/hooks/storage/pebble]. Example: [Store].
 //  9. Set limits. [Options.Capabilities] limits sizes, clients and queues, and [Options.MemoryBudget] their
-//     memory. A full queue drops messages without an error for the publisher. Package
+//     memory. A session whose queue is full ends; see [DefaultQueuePolicy]. Package
 //     [github.com/linnetmq/linnet/hooks/limits] has rate limits. Example: [Capabilities].
 //  10. Log and measure. Warnings and errors, such as panics in hooks, go to standard error. Set
 //     [Options.Logger] to redirect them, and to see refused clients.

@@ -233,6 +233,13 @@ func (s *session) completeDelivery(seq uint64, done *commit) (pump bool) {
 	return (s.online.Load() != nil || s.groupQueue() != nil) && (nextMayHaveWaited || b.needsRefill() || lineMayHaveWaited)
 }
 
+// confirmSeal records that storeSeal has succeeded.
+func (s *session) confirmSeal() {
+	s.mu.Lock()
+	defer s.unlock()
+	s.seal = max(s.seal, sealStored)
+}
+
 // dropUnstored handles a delivery whose commit failed. If it is still queued it is dropped, or returned to
 // the move that brought it here. If the outcome is unknown, the store may have it, so it is marked for
 // rollback. s.mu is held.

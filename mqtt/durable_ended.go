@@ -38,8 +38,7 @@ func (s *session) dropSpilled() {
 	s.mu.Lock()
 	b := s.backlog
 	err := s.openQueueLocked()
-	isObserved := s.hooks().onPublishDropped != nil || s.server.watches.index.Len() > 0 || s.mayHaveSpilledOutcomes()
-	if err == nil && (b.shared == 0 || s.collector != nil) && !isObserved {
+	if err == nil && !s.mustReadSpilled() {
 		s.dropUnread(b.spilled)
 		b.unread = false
 		s.eraseIfDrained()
@@ -72,6 +71,19 @@ func (s *session) dropSpilled() {
 		s.dropUnread(left)
 	}
 	s.eraseIfDrained()
+}
+
+// mustReadSpilled reports whether an ended session must read its spilled deliveries in order to drop them. s.mu is held.
+func (s *session) mustReadSpilled() bool {
+	isObserved := s.hooks().onPublishDropped != nil || s.server.watches.index.Len() > 0 || s.mayHaveSpilledOutcomes()
+	return isObserved || s.collector == nil && s.mayHaveSpilledShared()
+}
+
+// mayHaveSpilledShared reports whether a spilled delivery may belong to a shared subscription. After a restart, all
+// count as shared, and reading a long queue takes seconds. s.mu is held.
+func (s *session) mayHaveSpilledShared() bool {
+	b := s.backlog
+	return b.shared > 0 && (len(b.pendingShared) > 0 || !s.server.shares.isEmpty())
 }
 
 // dropUnread counts n spilled deliveries of an ended session as dropped, without notifying hooks. s.mu is

@@ -45,7 +45,7 @@ func (s *session) mayHaveSpilledOutcomes() bool {
 }
 
 // dropSpilledOrDrain calls dropSpilled. A client with Clean Start waits for this, so a queue that may have outcomes is
-// drained in the background if it is long, or is still being written.
+// drained in the background if it is long, or is still being written. So is any very long one that must be read.
 func (s *session) dropSpilledOrDrain() {
 	b := s.backlog
 	if b == nil {
@@ -54,11 +54,15 @@ func (s *session) dropSpilledOrDrain() {
 	s.mu.Lock()
 	isSlow := s.openQueueLocked() != nil || b.spilled > maximumLoaded || (b.spilled > 0 && b.stable < b.next)
 	drains := isSlow && s.mayHaveOutcomes()
-	b.unread = b.unread || drains
+	isVeryLong := b.spilled > maximumCounted && s.mustReadSpilled()
+	b.unread = b.unread || drains || isVeryLong
 	s.unlock()
-	if drains {
+	switch {
+	case drains:
 		s.server.spawn(s.drainEnded) // if the server has stopped, the next one continues
-	} else {
+	case isVeryLong:
+		s.server.spawn(s.dropSpilled)
+	default:
 		s.dropSpilled()
 	}
 }

@@ -68,12 +68,6 @@ func (s *session) storeSeal() {
 	})
 }
 
-func (s *session) confirmSeal() {
-	s.mu.Lock()
-	defer s.unlock()
-	s.seal = max(s.seal, sealStored)
-}
-
 // dropIfSealed drops an arriving QoS 1 or 2 delivery if the session is sealed, and reports whether it did. A message that
 // moves here is let in, since no other subscriber could take it, and it may have been acknowledged long ago. s.mu is held.
 func (s *session) dropIfSealed(pub *publication, d *delivery) bool {
@@ -121,21 +115,4 @@ func (s *session) endIfDelivered() {
 		case <-server.stopping:
 		}
 	})
-}
-
-// restoreSeals seals the sessions that were loaded, and deletes the records of those that are gone.
-func (s *Server) restoreSeals(seals map[uint64]int64, sessions map[uint64]*session) {
-	for number := range seals {
-		sess := sessions[number]
-		if sess == nil {
-			tx := s.options.Store.Begin()
-			putNumber(tx, sealedNotebook, number, 0)
-			s.commitLazily(tx)
-			continue
-		}
-		sess.mu.Lock()
-		sess.seal = sealStored
-		sess.queueLevel.Store(levelSealed)
-		sess.mu.Unlock()
-	}
 }

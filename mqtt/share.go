@@ -108,6 +108,13 @@ func (sh *shares) find(key string) *shareGroup {
 	return sh.groups[key]
 }
 
+// isEmpty reports whether there is no shared subscription, to which a stored delivery could belong.
+func (sh *shares) isEmpty() bool {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	return len(sh.groups) == 0
+}
+
 // readiness describes whether connected subscribers can take over a message from an offline one.
 type readiness byte
 

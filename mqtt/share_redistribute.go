@@ -157,7 +157,7 @@ func (s *session) redistribute(open []*shareGroup) (v *visit, again bool) {
 	if !failed {
 		v.offerLoaded()
 	}
-	if !failed && b != nil && b.shared > 0 && b.spilled > 0 {
+	if !failed && b != nil && b.spilled > 0 && s.mayHaveSpilledShared() {
 		if len(v.idle) > 0 && s.client != nil && b.needsRefill() && !s.server.memory.mustSpill() {
 			s.startRefill() // the session does not while it has messages to resend
 		}

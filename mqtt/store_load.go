@@ -208,6 +208,23 @@ func (s *Server) loadStore() error {
 	return nil
 }
 
+// restoreSeals seals the sessions that were loaded, and deletes the records of those that are gone.
+func (s *Server) restoreSeals(seals map[uint64]int64, sessions map[uint64]*session) {
+	for number := range seals {
+		sess := sessions[number]
+		if sess == nil {
+			tx := s.options.Store.Begin()
+			putNumber(tx, sealedNotebook, number, 0)
+			s.commitLazily(tx)
+			continue
+		}
+		sess.mu.Lock()
+		sess.seal = sealStored
+		sess.queueLevel.Store(levelSealed)
+		sess.mu.Unlock()
+	}
+}
+
 // loadNumbers reads a notebook that has one number for each session, keyed by the session's number.
 func (s *Server) loadNumbers(notebook string) (map[uint64]int64, error) {
 	all := make(map[uint64]int64)
