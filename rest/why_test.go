@@ -283,3 +283,26 @@ func TestWhyOfSessionsThatEnded(t *testing.T) {
 		}
 	})
 }
+
+func TestWhyOfAFullSession(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{GuaranteedQueueBytes: 1000}})
+		h := newGmqtt(t, s)
+		pk := &packets.Connect{ClientID: "away"}
+		pk.Properties.SessionExpiryInterval = 3600
+		c := mqtttest.Dial(t, s, pk)
+		c.Subscribe("t", 1)
+		c.Close()
+		synctest.Wait()
+		for _, want := range []string{"with this message, the session takes no more and ends", "it ends when its client has received the 1 that are left"} {
+			if err := s.Publish("t", make([]byte, 5000), false, 1); err != nil {
+				t.Fatal(err)
+			}
+			got := askJSON[apitypes.Why](t, h, "/api/v1/why?client_id=away&topic=t")
+			if got.Verdict != "not_delivered" || !strings.Contains(fmt.Sprint(got.Findings), want) {
+				t.Errorf("got %+v, want %q", got, want)
+			}
+		}
+	})
+}

@@ -86,7 +86,7 @@ listeners: [{id: one, durability: none, maximum_packet_size: 1KiB}, {id: two}]
 			MaximumDurableQueueBytes: 18 << 10, MaximumDurableQueueAge: 20 * time.Minute, MaximumQueuedMessages: 21, QueuePolicy: mqtt.RejectPublish, QueueQoS0Messages: true,
 			ExclusiveSubAvailable: mqtt.Unavailable, DelayedAvailable: mqtt.Unavailable, MaximumDelayedMessages: 23, MaximumDelayedBytes: 24 << 10,
 			MaximumDelayedMessagesPerPublisher: 2, MaximumDelayedBytesPerPublisher: 3 << 10, MaximumHistoryTopics: 28,
-			AssignedClientIDPrefix: "auto-", DropExpiredResends: true,
+			AssignedClientIDPrefix: "auto-", DropExpiredResends: true, GuaranteedQueueBytes: 64 << 20,
 			Compatibilities: mqtt.Compatibilities{
 				ObscureNotAuthorized: true, PassiveClientDisconnect: true, AlwaysReturnResponseInfo: true, RestoreSysInfoOnRestart: true, MosquittoSys: true,
 				LongClientIDs: true, RefuseEmptyClientIDs: true, RefuseLongKeepAlive: true,

@@ -227,7 +227,7 @@ func TestEMQXSettings(t *testing.T) {
 			delayed.max_delayed_messages = 7, mqtt.exclusive_subscription = true`,
 		}, []string{"delayed.maximum_messages = 7", "capabilities.exclusive_subscription_available = true", "ACL rules for these subscriptions in terms of d", "emqx.rewrite[0].filter = c", "emqx.rewrite[1].to = b/$1", "emqx.subscriptions[0].filter = c/${clientid}", "emqx.subscriptions[0].no_local = true"}},
 		{"no limits", installation{conf: "mqtt {max_mqueue_len = 0, max_topic_levels = 0, shared_subscription_strategy = local}"}, []string{
-			"queues.maximum_messages = 2147483647", "limits.topic_levels = none", "sessions.shared_strategy = random",
+			"queues.maximum_messages = none", "limits.topic_levels = none", "sessions.shared_strategy = random",
 		}},
 		{"a service whose certificate is not checked", installation{
 			conf: `authentication = [{mechanism = password_based, backend = http, url = "https://h", request_timeout = 20s}]`,

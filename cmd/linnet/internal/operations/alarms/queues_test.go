@@ -1,0 +1,34 @@
+package alarms
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+)
+
+func TestQueuesAtHalfOfTheDefaultLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{GuaranteedQueueBytes: 10_000}})
+		queues, connect := Queues(s.Server), mqtttest.Connect("c")
+		connect.CleanStart, connect.Properties.SessionExpiryInterval = false, 7200
+		c := mqtttest.Dial(t, s, connect)
+		c.Subscribe("t", 1)
+		c.Close()
+		publisher := mqtttest.Dial(t, s, mqtttest.Connect("p"))
+		for i, text := range []string{"", "when it is full, the session ends", "when it is full", "takes no more messages"} {
+			publisher.Publish("t", strings.Repeat("x", 11_000), 1, false)
+			if i == 0 {
+				expect(t, queues, interval, "")
+				continue
+			}
+			expect(t, queues, interval, "queue_nearly_full c")
+			if a := queues()[0]; !strings.Contains(a.Text, text) || !strings.Contains(a.Help, "linnet sessions delete") {
+				t.Errorf("after message %d: %+v", i, a)
+			}
+		}
+	})
+}
