@@ -139,8 +139,8 @@ func (s *session) queueUsage() float64 {
 	case s.queued() == 0:
 		return 0
 	}
-	limits := s.reportedLimits()
-	return min(1, max(float64(s.queued())/float64(max(1, limits.messages)), float64(s.queuedBytes())/float64(max(1, limits.bytes))))
+	limits, bytes := s.reportedLimits(), s.queuedBytes()-s.bytesOutsideQuota() // a burst of QoS 0 gives way to any other message
+	return min(1, max(float64(s.queuedWithinQuota())/float64(max(1, limits.messages)), float64(bytes)/float64(max(1, limits.bytes))))
 }
 
 // hasDefaultLimit reports whether the operator has set neither a number of messages nor a size for the queue.

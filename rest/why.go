@@ -375,7 +375,7 @@ func (d *diagnosis) checkQueue(info *mqtt.SessionInfo, qos byte) {
 
 // checkQueueLimits checks whether the queue has room for the message.
 func (d *diagnosis) checkQueueLimits(info *mqtt.SessionInfo) {
-	if info.Queued < info.QueuedMaximum && info.QueuedBytes < info.QueuedBytesMaximum {
+	if info.Queued < info.QueuedMaximum && info.QueuedBytes < info.QueuedBytesMaximum || info.Queued > 0 && info.QueueUsage < 1 {
 		return
 	}
 	isAtCount := info.Queued >= info.QueuedMaximum

@@ -30,5 +30,10 @@ func TestQueuesAtHalfOfTheDefaultLimit(t *testing.T) {
 				t.Errorf("after message %d: %+v", i, a)
 			}
 		}
+		if _, err := s.AddCollector("linnet:bridge:b", mqtt.CollectorOptions{Filters: []string{"b"}}); err != nil {
+			t.Fatal(err)
+		}
+		publisher.Publish("b", strings.Repeat("x", 25_000), 1, false)
+		expect(t, queues, interval, "queue_nearly_full c, queue_nearly_full linnet:bridge:b")
 	})
 }
