@@ -115,17 +115,26 @@ func (w *declaredWorld) start() {
 		var h *rules.Hook
 		h, err = rules.NewHook(rules.HookOptions{Name: "q", Filters: filters, Target: bridge.Deliver(w.deliver)})
 		w.bridge, hooks = h.Bridge, append(hooks, h)
+	case "group":
+		hooks = append(hooks, groupDeclarer{w})
 	case "history":
 		o.MessageHistories = []mqtt.MessageHistory{{Name: "q", Filters: filters, MaximumAge: 1000 * time.Hour}}
 	}
 	w.must(err)
 	w.server, w.clients = mqtttest.NewServerWith(w.t, o, hooks...), map[string]*mqtttest.Client{}
-	if w.kind == "group" {
-		w.group, err = w.server.AddConsumerGroup("q", mqtt.ConsumerGroupOptions{Filter: "+/data"})
-		w.must(err)
-	}
 	testkit.Advance(time.Second)
 }
+
+// groupDeclarer adds the consumer group before the server starts, so that it misses nothing.
+type groupDeclarer struct{ w *declaredWorld }
+
+func (d groupDeclarer) Attach(s *mqtt.Server) (err error) {
+	d.w.group, err = s.AddConsumerGroup("q", mqtt.ConsumerGroupOptions{Filter: "+/data"})
+	return err
+}
+
+// OnStopped makes it a hook.
+func (groupDeclarer) OnStopped() {}
 
 func numberOf(payload []byte) (n int) {
 	_, _ = fmt.Sscan(string(payload), &n)
@@ -196,6 +205,13 @@ func (w *declaredWorld) publish(tenant, topic string, size int, qos byte) bool {
 	return w.record(!code.Failed())
 }
 
+func (w *declaredWorld) publishAsSource(size int) {
+	w.must(w.server.Notebook("source").Publish(w.server.NewClient(nil, "local", "source", true), func(b *mqtt.Batch) []mqtt.Note {
+		w.record(b.Publish(&packets.Publish{Topic: "op/data", Payload: w.payload(size), QoS: 1}) == nil)
+		return nil
+	}))
+}
+
 func (w *declaredWorld) record(accepted bool) bool {
 	if accepted {
 		w.accepted = append(w.accepted, w.last)
@@ -239,6 +255,8 @@ func (w *declaredWorld) step(rng *rand.Rand) {
 		}
 	case n < 17:
 		w.publish("a", "data", size, 0)
+	case n < 18:
+		w.publishAsSource(size)
 	case n < 20:
 		w.record(w.server.Publish("op/data", w.payload(size), false, 1) == nil)
 	case n < 23:
