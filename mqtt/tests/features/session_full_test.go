@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
@@ -111,5 +112,29 @@ func TestFullSubscribersOfASharedSubscription(t *testing.T) {
 		b := sc.ConnectDurable("b")
 		testkit.ReceiveMessages(t, b, 6)
 		b.ExpectDisconnect(packets.ErrQuotaExceeded)
+	})
+}
+
+// No other subscriber makes these publishers wait for the store.
+func TestDroppedMessagesWaitUntilTheSessionIsStoredAsFull(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sc := testkit.NewScenarioWith(t, packets.V5, smallQueues())
+		sc.Offline("d", "cmd/#", 1)
+		publishBig(sc, 3)
+		publishers := []*mqtttest.Client{sc.ConnectClean("first"), sc.ConnectClean("second")}
+		resume, before := sc.Stop(), sc.Stats().PacketsSent
+		for _, c := range publishers {
+			c.Send(&packets.Publish{Topic: "cmd/a", Payload: []byte(bigPayload(3)), QoS: 1, PacketID: 1})
+			testkit.Advance(time.Second)
+		}
+		early := sc.Stats().PacketsSent - before
+		resume()
+		if early > 0 {
+			t.Fatalf("%d messages were acknowledged while a crash could still undo the seal", early)
+		}
+		for _, c := range publishers {
+			mqtttest.Expect[*packets.Puback](c)
+		}
 	})
 }
