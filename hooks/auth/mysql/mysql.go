@@ -60,7 +60,7 @@ func New(o Options) (*directory.Source, error) {
 		return &connection{conn: conn, prepared: map[string]*sql.Stmt{}}, nil
 	})
 	o.WithoutRights = o.Rights == sqlusers.None
-	backend, err := sqlusers.New(db, false, cmp.Or(o.Users, UsersQuery), cmp.Or(o.Rights, RightsQuery))
+	backend, err := sqlusers.New(db, false, withExactNames(cmp.Or(o.Users, UsersQuery)), cmp.Or(o.Rights, RightsQuery))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.Name, err)
 	}

@@ -14,6 +14,7 @@ import (
 var items = slices.Concat(
 	generalItems,
 	declaredItems,
+	mysqlItems,
 	sessionItems,
 	outsideItems,
 	memoryItems,
