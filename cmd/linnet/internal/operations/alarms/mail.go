@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/textproto"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/wneessen/go-mail"
@@ -29,6 +30,7 @@ type mailer struct {
 
 	refusals []error              // of single recipients, for followUp to report
 	deferred map[string]*deferral // by recipient
+	rejected atomic.Int64         // recipients that were refused permanently in the last mail that reached anyone
 }
 
 // deferral has the alarms for a recipient that the server has refused temporarily.
@@ -63,6 +65,7 @@ func (m *mailer) send(ctx context.Context, changes []apitypes.Alarm) error {
 		}
 		return errors.Join(err, withoutCause(m.followUp(ctx))) // or a deferred recipient would wait for as long as all others are refused
 	}
+	m.countRejected(refused)
 	for recipient, err := range refused {
 		if m.refusals = append(m.refusals, err); !isPermanent(err) {
 			d := &deferral{backoff: retry.Backoff{First: interval, Longest: 10 * time.Minute}}
@@ -106,6 +109,9 @@ func withoutCause(err error) error {
 // test sends a mail to all recipients, without retries. Any goroutine may call it.
 func (m *mailer) test(ctx context.Context, changes []apitypes.Alarm) error {
 	refused, err := m.deliver(ctx, m.config.To, changes)
+	if err == nil {
+		m.countRejected(refused)
+	}
 	return errors.Join(append(slices.Collect(maps.Values(refused)), err)...)
 }
 
@@ -129,4 +135,15 @@ func (m *mailer) deliver(ctx context.Context, to []string, changes []apitypes.Al
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	return m.submit(ctx, msg, to)
+}
+
+// countRejected records the result of a mail that has reached somebody.
+func (m *mailer) countRejected(refused map[string]error) {
+	var n int64
+	for _, err := range refused {
+		if isPermanent(err) {
+			n++
+		}
+	}
+	m.rejected.Store(n)
 }

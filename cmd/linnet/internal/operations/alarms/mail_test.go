@@ -133,6 +133,27 @@ func TestMailWithRefusedRecipients(t *testing.T) {
 	}
 }
 
+func TestRejectedRecipientRaisesAnAlarm(t *testing.T) {
+	t.Parallel()
+	s := newMailServer(t)
+	channels, err := Channels(&config.Config{Mail: config.Mail{Server: s.address, From: "linnet@x", To: []string{"gone@x", "ann@x"}}}, "box")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, changes := new(List), []apitypes.Alarm{{Text: "hot"}}
+	l.SetChannels(channels)
+	s.next(t, "", map[string]string{"RCPT TO:<gone@x>": "550 unknown"})
+	err = channels[0].Send(t.Context(), changes)
+	if found := l.channelAlarms(); err != nil || len(found) != 1 || !strings.Contains(found[0].Text, "rejects 1 of the recipients") {
+		t.Errorf("the alarms are %+v, %v", found, err)
+	}
+	s.next(t, "RCPT TO:<ann@x>", nil)
+	err = channels[0].test(t.Context(), changes)
+	if found := l.channelAlarms(); err != nil || len(found) != 0 {
+		t.Errorf("after the repair, the alarms are %+v, %v", found, err)
+	}
+}
+
 func TestMailReachesADeferredRecipientWhileAllOthersAreRefused(t *testing.T) {
 	t.Parallel()
 	s := newMailServer(t)

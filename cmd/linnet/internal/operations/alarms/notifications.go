@@ -33,6 +33,8 @@ type Channel struct {
 	// followUp, if it is not nil, is called after each check. It retries the recipients that Send has not
 	// reached although it reached others, and reports them.
 	followUp func(ctx context.Context) error
+	// rejected, if it is not nil, returns how many recipients get no notifications although others do.
+	rejected func() int64
 }
 
 // Channels returns the configured channels for the named broker.
@@ -42,7 +44,7 @@ func Channels(cfg *config.Config, broker string) (all []Channel, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Channel{Name: "mail", Send: m.send, test: m.test, followUp: m.followUp})
+		all = append(all, Channel{Name: "mail", Send: m.send, test: m.test, followUp: m.followUp, rejected: m.rejected.Load})
 	}
 	if cfg.AlarmWebhook.URL != "" {
 		w, err := newWebhook(&cfg.AlarmWebhook, broker)
@@ -206,7 +208,7 @@ func (l *List) send(ctx context.Context, c Channel) error {
 	return nil
 }
 
-// channelAlarms reports the channels that have been failing for a minute, or whose server has refused waiting alarms.
+// channelAlarms reports the channels that have been failing for a minute, or whose server has refused waiting alarms or a recipient.
 // It omits the error, which may contain a secret URL.
 func (l *List) channelAlarms() (all []apitypes.Alarm) {
 	l.mu.Lock()
@@ -223,7 +225,13 @@ func (l *List) channelAlarms() (all []apitypes.Alarm) {
 			continue
 		}
 		if len(o.Waiting) == 0 || o.failingSince.IsZero() || time.Since(o.failingSince) < time.Minute {
-			if o.sends.IsSlow() {
+			switch {
+			case c.rejected != nil && c.rejected() > 0:
+				all = append(all, apitypes.Alarm{
+					Name: c.Name, Subject: key, Text: fmt.Sprintf("the server of %s rejects %d of the recipients, who get no notifications", key, c.rejected()),
+					Help: "run linnet alarms test to see which, and correct or remove them in " + key + ".to",
+				})
+			case o.sends.IsSlow():
 				all = append(all, apitypes.Alarm{
 					Name: c.Name, Subject: key, Text: "the server of " + key + " is slow or not responding, which delays notifications",
 					Help: "check that server, and then run linnet alarms test",
