@@ -86,12 +86,27 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 				list, _ := api.bridges(ctx) // a tenant may not list them
 				bridges = list.Bridges
 			}
-			return std.Print(describePurge(result, request.Sent, bridges))
+			var rules []apitypes.Rule
+			if all {
+				rules, _ = api.rules(ctx) // a tenant may not list them
+			}
+			return std.Print(describePurge(result, request.Sent, bridges) + describeRuleBacklogs(rules))
 		})
 	cmd.Flags().StringVarP(&request.Filter, "topic", "t", "", "only messages whose topic matches this `filter`")
 	cmd.Flags().BoolVar(&request.Sent, "sent", false, "also remove QoS 1 messages that may have been sent, if their session is offline or a bridge's")
 	cmd.Flags().BoolVar(&all, "all", false, "purge the sessions of all clients; requires --topic")
 	return cmd
+}
+
+// describeRuleBacklogs names the rules that may still publish a message that a purge has withdrawn.
+func describeRuleBacklogs(rules []apitypes.Rule) (text string) {
+	for i := range rules {
+		if r := &rules[i]; r.Waiting > 0 {
+			text += fmt.Sprintf("rule %s has %s queued, not counted here; if it sends to these topics, purge its queue too; see linnet rules\n",
+				printable(r.Name), plural(r.Waiting, "message"))
+		}
+	}
+	return text
 }
 
 func describePurge(r apitypes.PurgeResult, withSent bool, bridges []apitypes.Bridge) string {

@@ -17,3 +17,11 @@ func TestPurgeNamesWhatStays(t *testing.T) {
 		}
 	}
 }
+
+func TestPurgeNamesRulesWithABacklog(t *testing.T) {
+	t.Parallel()
+	text := describeRuleBacklogs([]apitypes.Rule{{Name: "idle"}, {Name: "fanout", Waiting: 2}})
+	if !strings.HasPrefix(text, "rule fanout has 2 messages queued") || strings.Contains(text, "idle") {
+		t.Errorf("the output is %q", text)
+	}
+}
