@@ -33,7 +33,7 @@ type BridgeMQTT struct {
 	Topics         []BridgeTopic
 	OfflineQueue   string // all, except_qos0 or none
 	SyncRetained   string // auto, always or never
-	MaximumRate    int    // messages per second; 0: unlimited
+	MaximumRate    int    // messages per second; 0: see Rate; -1: unlimited
 	QueueBurst     int64
 	Retain         bool
 	Unsubscribe    bool
@@ -100,8 +100,8 @@ func (m *BridgeMQTT) keys() Keys {
 			"Maximum size of a packet sent to an MQTT 3.x broker; MQTT 5.0 brokers advertise their own limit. Larger messages are dropped, counted and logged.",
 		},
 		{
-			"maximum_rate", or(Number(&m.MaximumRate, 0, 1, 1_000_000), &m.MaximumRate, "off").defaulting("off"),
-			"Maximum number of messages sent per second on a connection; the rest stay queued. Set it below the quota of the remote broker.",
+			"maximum_rate", bridgeRate(&m.MaximumRate),
+			"Maximum number of messages sent per second on a connection; the rest stay queued. Set it below the quota of the remote broker. auto is 90 for AWS IoT Core, and otherwise off.",
 		},
 		{
 			"sync_retained", Choice(&m.SyncRetained, "auto", "auto", "always", "never"),
@@ -169,17 +169,20 @@ func (m *BridgeMQTT) validate(v *validation, path string) {
 // awsIoTAddress matches the URL of an AWS IoT Core endpoint: https://docs.aws.amazon.com/general/latest/gr/iot-core.html.
 var awsIoTAddress = regexp.MustCompile(`(?i)\.iot(-fips)?\.[a-z0-9-]+\.amazonaws\.com(\.cn)?([:/]|$)`)
 
-// bridgeRateWarnings names the bridges that would exceed a known quota with their backlog.
-func (c *Config) bridgeRateWarnings() (all []string) {
-	for i := range c.Bridges {
-		m, path := &c.Bridges[i].MQTT, Element("bridges", i)+".mqtt"
-		if m.MaximumRate == 0 && len(outgoing(m.Topics)) > 0 && slices.ContainsFunc(m.Addresses, awsIoTAddress.MatchString) {
-			const text = "AWS IoT Core discards messages beyond 100 per second, such as a backlog after an outage; set maximum_rate: 90"
-			at := c.positions[path]
-			all = append(all, Problem{At: at.String(), Key: path, Text: text}.Error())
-		}
+// awsIoTRate is a little below the 100 messages per second that AWS IoT Core accepts on a connection. It discards the rest.
+const awsIoTRate = 90
+
+// Rate returns the most messages to send per second, or 0 for no limit.
+func (m *BridgeMQTT) Rate() int {
+	if m.MaximumRate == 0 && slices.ContainsFunc(m.Addresses, awsIoTAddress.MatchString) {
+		return awsIoTRate
 	}
-	return all
+	return max(m.MaximumRate, 0)
+}
+
+func bridgeRate(p *int) *Scalar {
+	rate := or(Number(p, 0, 1, 1_000_000), p, "auto")
+	return rate.orZero("off", func() bool { return *p < 0 }, func() { *p = -1 }).defaulting("auto")
 }
 
 func (m *BridgeMQTT) forRule(t *RuleTarget, suffix string) (topic string) {

@@ -20,7 +20,7 @@ const tildeAdvice = "~ is not expanded to the home directory; use an absolute pa
 func hasTilde(path string) bool { return path == "~" || strings.HasPrefix(path, "~/") }
 
 // Warnings lists the values that are valid and used literally, although their author probably expected a
-// shell or an editor to treat them differently, bridges that need a rate limit, and alarms that may mislead.
+// shell or an editor to treat them differently, and alarms that may mislead.
 // No warning contains a value, which may be a secret.
 func (c *Config) Warnings() (all []string) {
 	c.keys().walk("", func(path string, k *Key) {
@@ -59,7 +59,7 @@ func (c *Config) Warnings() (all []string) {
 		}
 		all = append(all, Problem{At: at.String(), Key: path, Text: text}.Error())
 	})
-	return slices.Concat(all, c.bridgeRateWarnings(), c.ruleAlarmWarnings(), c.AlarmWebhook.Warnings())
+	return slices.Concat(all, c.ruleAlarmWarnings(), c.AlarmWebhook.Warnings())
 }
 
 // isURLTemplate reports whether a path is that of the HTTP URL of a bridge.

@@ -121,22 +121,3 @@ func TestMissingFileHasPositionAndHint(t *testing.T) {
 		}
 	}
 }
-
-func TestBridgeToAWSNeedsARate(t *testing.T) {
-	t.Parallel()
-	const aws = "addresses: ['mqtts://x-ats.iot.eu-west-1.amazonaws.com:8883'], "
-	for settings, want := range map[string]bool{
-		aws + "topics: [{filter: a}]":                               true,
-		aws + "topics: [{filter: a}], maximum_rate: 90":             false,
-		aws + "topics: [{filter: a, direction: in}]":                false,
-		"addresses: ['mqtts://example.com'], topics: [{filter: a}]": false,
-	} {
-		c, err := Parse("f", []byte("bridges: [{name: b, mqtt: {"+settings+"}}]"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := strings.Join(c.Warnings(), ""); strings.Contains(got, "maximum_rate: 90") != want {
-			t.Errorf("%s: the warnings are %q", settings, got)
-		}
-	}
-}

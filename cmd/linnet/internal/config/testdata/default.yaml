@@ -1636,8 +1636,9 @@ sparkplug: false
   #     # 64KiB or 1MiB, or off.
   #     maximum_packet_size: "off"
   #     # Maximum number of messages sent per second on a connection; the rest stay queued. Set it below the
-  #     # quota of the remote broker. Allowed: an integer from 1 to 1000000, or off.
-  #     maximum_rate: "off"
+  #     # quota of the remote broker. auto is 90 for AWS IoT Core, and otherwise off. Allowed: an integer from
+  #     # 1 to 1000000, or auto, or off.
+  #     maximum_rate: auto
   #     # Whether to keep retained messages equal on both brokers after an outage. auto: for inbound topics,
   #     # only while they have few retained messages. never: send no value twice, as for retained commands or
   #     # on a metered link. Allowed: auto, always or never.

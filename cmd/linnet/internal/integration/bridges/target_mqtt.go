@@ -34,7 +34,7 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 		Version: bridgeVersions[m.Version], Ordinary: !m.Private, CleanStart: m.CleanStart, SessionExpiry: m.SessionExpiry,
 		NoRetain: !m.Retain, NoUnsubscribe: !m.Unsubscribe, Inflight: min(b.Window, remote.MaximumInflight),
 		ReceiveMaximum: m.ReceiveMaximum, MaximumPacketSize: m.MaximumPacket, OfflineQueue: offlineQueues[m.OfflineQueue],
-		MaximumRate: m.MaximumRate, RetainedSync: retainedSyncs[m.SyncRetained],
+		MaximumRate: m.Rate(), RetainedSync: retainedSyncs[m.SyncRetained],
 		StateTopic: m.StateTopic, StateHere: m.State == "here", NoState: m.State == "off",
 		KeepAlive: m.KeepAlive, Timeout: m.Timeout, RestartBase: m.RetryMinimum, RestartCap: m.RetryMaximum, Once: m.Start == "once",
 	}
