@@ -18,6 +18,7 @@ func TestQueuesAtHalfOfTheDefaultLimit(t *testing.T) {
 		c := mqtttest.Dial(t, s, connect)
 		c.Subscribe("t", 1)
 		c.Close()
+		synctest.Wait() // or the first message would be in flight
 		publisher := mqtttest.Dial(t, s, mqtttest.Connect("p"))
 		for i, text := range []string{"", "when it is full, the session ends", "when it is full", "takes no more messages"} {
 			publisher.Publish("t", strings.Repeat("x", 11_000), 1, false)
