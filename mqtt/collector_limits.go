@@ -113,24 +113,6 @@ func (s *session) admitDeclared(pub *publication) error {
 	return nil
 }
 
-// isTooFullFor reports whether a lossless queue is too full for a publication. Tenant.admit has applied the tenant's quota.
-func (s *session) isTooFullFor(pub *publication) bool {
-	s.mu.Lock()
-	defer s.unlock()
-	limits, dead := s.limits(false), s.collector.deadLetterBytes.Load()
-	fits := func() bool {
-		return limits.allow(s.queued()-s.queue.qos0+int(min(1, dead)), s.queuedBytes()+dead, pub.size())
-	}
-	if fits() {
-		return false
-	}
-	if s.expireQueued(fits); fits() || (pub.isForwarded() && s.fitsMargin(dead+pub.size(), forwardedMargin)) {
-		return false
-	}
-	s.warnFull()
-	return true
-}
-
 // The parts of its space by which a lossless queue may exceed it.
 const (
 	forwardedMargin = 8

@@ -394,3 +394,21 @@ func (c *Capabilities) busyThreshold() queueLimits {
 		bytes:    min(maximumLoadedBytes, cmp.Or(c.MaximumQueueBytes, c.GuaranteedQueueBytes)/2, cmp.Or(c.MaximumDurableQueueBytes, c.GuaranteedQueueBytes)/2),
 	}
 }
+
+// isTooFullFor reports whether a lossless queue is too full for a publication. Tenant.admit has applied the tenant's quota.
+func (s *session) isTooFullFor(pub *publication) bool {
+	s.mu.Lock()
+	defer s.unlock()
+	limits, dead := s.limits(false), s.collector.deadLetterBytes.Load()
+	fits := func() bool {
+		return limits.allow(s.queued()-s.queue.qos0+int(min(1, dead)), s.queuedBytes()+dead, pub.size())
+	}
+	if fits() {
+		return false
+	}
+	if s.expireQueued(fits); fits() || (pub.isForwarded() && s.fitsMargin(dead+pub.size(), forwardedMargin)) {
+		return false
+	}
+	s.warnFull()
+	return true
+}

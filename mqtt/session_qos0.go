@@ -109,13 +109,3 @@ func (mb *memoryBudget) reclaimBorrowed(free int64) {
 		return true
 	})
 }
-
-// keepBorrowed evicts the oldest QoS 0 messages beyond a share of their size, or beyond guaranteedBytes if that is more.
-func (s *session) keepBorrowed(share float64) {
-	s.mu.Lock()
-	for keep := max(int64(share*float64(s.borrowedBytes())), guaranteedBytes); s.borrowedBytes() > keep; {
-		s.evictQoS0(s.queue.takeQoS0())
-	}
-	s.unlock()
-	s.sendWaiting()
-}

@@ -100,3 +100,14 @@ func (t *Tenant) exceedsQueueShare() bool {
 	s := t.ns.server
 	return usage.ExceedsShare(t.queued.Load(), s.memory.allQueued(), s.current.Load().Capabilities.MaximumQueuedMessages)
 }
+
+// refusesTenant reports whether a message exceeds its tenant's share of a collector's queue.
+func (s *session) refusesTenant(o *CollectorOptions, id string, size int64) bool {
+	s.mu.Lock()
+	defer s.unlock()
+	exceeds := s.exceedsReserve(o, id, size)
+	if exceeds {
+		s.warnFull()
+	}
+	return exceeds
+}

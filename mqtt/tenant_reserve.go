@@ -64,17 +64,6 @@ func (pub *publication) isExempt() bool {
 	return t != nil && t.exempts(pub.from, pub.topic)
 }
 
-// refusesTenant reports whether a message exceeds its tenant's share of a collector's queue.
-func (s *session) refusesTenant(o *CollectorOptions, id string, size int64) bool {
-	s.mu.Lock()
-	defer s.unlock()
-	exceeds := s.exceedsReserve(o, id, size)
-	if exceeds {
-		s.warnFull()
-	}
-	return exceeds
-}
-
 // exceedsReserve implements refusesTenant. s.mu is held.
 func (s *session) exceedsReserve(o *CollectorOptions, id string, size int64) bool {
 	c, limits := s.collector, s.ownLimits()
