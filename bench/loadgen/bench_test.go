@@ -25,6 +25,11 @@ func start(t *testing.T, l mqtt.Listener, hooks ...any) (address string) {
 	t.Helper()
 	opts := &mqtt.Options{}
 	opts.Capabilities.MaximumQueueMessages = 100_000
+	return startWith(t, opts, l, hooks...)
+}
+
+func startWith(t *testing.T, opts *mqtt.Options, l mqtt.Listener, hooks ...any) (address string) {
+	t.Helper()
 	s := mqtt.New(opts)
 	for _, hook := range append(hooks, new(auth.AllowHook)) {
 		if setter, ok := hook.(interface{ use(*mqtt.Server) }); ok {
@@ -497,8 +502,9 @@ func TestOthersBesideSubscribersThatDoNotRead(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.args, func(t *testing.T) {
 			t.Parallel()
-			h := new(serverHook)
-			res, code, stderr := run(t, append(strings.Fields(tt.args), startTCP(t, h))...)
+			h, opts := new(serverHook), &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueueBytes: 256 << 10}}
+			url := "tcp://" + startWith(t, opts, listeners.NewTCP("tcp", "127.0.0.1:0", nil), h)
+			res, code, stderr := run(t, append(strings.Fields(tt.args), url)...)
 			if code != 0 || res.Received != tt.expected {
 				t.Errorf("exit code %d, received %d, want %d; said %s", code, res.Received, tt.expected, stderr)
 			}

@@ -115,7 +115,8 @@ func TestSlowHooksRunSideBySide(t *testing.T) {
 
 func TestSubscriberThatDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := linked(t, edgetest.Options{})
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueueBytes: 1 << 20}})
+		relink(t, s, edgetest.Options{})
 		stalled, sub, pub := dial(t, s, "stalled"), dial(t, s, "sub"), dial(t, s, "pub")
 		stalled.Subscribe("t", 0)
 		sub.Subscribe("t", 0)

@@ -3,6 +3,7 @@ package arch
 import (
 	"fmt"
 	"go/ast"
+	"go/build"
 	"go/importer"
 	"go/parser"
 	"go/token"
@@ -56,7 +57,7 @@ func TestSessionStateHasOneOwner(t *testing.T) {
 	}
 	sources := map[string]string{}
 	for _, path := range paths {
-		if strings.HasSuffix(path, "_test.go") {
+		if isBuilt, _ := build.Default.MatchFile(filepath.Split(path)); !isBuilt || strings.HasSuffix(path, "_test.go") {
 			continue
 		}
 		src, err := os.ReadFile(path)

@@ -33,7 +33,8 @@ func redisServer(t *testing.T) string {
 		t.Fatal(err)
 	}
 	socket := filepath.Join(dir, "s")
-	server := exec.CommandContext(context.WithoutCancel(t.Context()), program, "--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "")
+	server := exec.CommandContext(context.WithoutCancel(t.Context()), program, "--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "",
+		"--appendonly", "yes", "--appendfsync", "always")
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}

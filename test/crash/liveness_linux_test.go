@@ -411,7 +411,7 @@ func notifies(s *liveSite) error {
 func backsUp(s *liveSite) error {
 	now := "scheduled-" + time.Now().UTC().Format("20060102T150405Z")
 	return s.eventually(func() error {
-		all, _ := filepath.Glob(filepath.Join(s.entry.Dir, "..", "backups", "scheduled-*Z-????????"))
+		all, _ := filepath.Glob(filepath.Join(s.entry.Dir, "..", "backups", "scheduled-*Z-????????.tar"))
 		if len(all) == 0 || filepath.Base(slices.Max(all)) < now {
 			return fmt.Errorf("no new backup among %q", all)
 		}

@@ -359,7 +359,8 @@ func TestMuteAlarm(t *testing.T) {
 		s.call("GET /alarms", "", "muted_until")
 		s.wait(3 * time.Minute)
 		s.call("GET /health", "", raised)
-		s.wait(11 * time.Minute)
+		afterMessage("plant/0", `{"temp":20}`)(s)
+		afterMessage("plant/1", `{"temp":20}`)(s)
 		s.call("GET /health", "", healthy)
 	})
 }

@@ -118,6 +118,7 @@ func TestDefaultsAreTheLibrarys(t *testing.T) {
 	got, want := mqtt.New(ServerOptions(config.Default(), nil)).Options(), mqtt.New(nil).Options()
 	got.Logger, want.Logger, got.Version = nil, nil, ""
 	got.ArrivingPerAddress = 0 // the program goes by the files that it may open
+	got.AvailableMemory = 0    // and by the memory of its container
 
 	want.Capabilities.Compatibilities.LongClientIDs = true // in Go, the default cannot be told from an explicit false
 	if !reflect.DeepEqual(got, want) {

@@ -43,7 +43,7 @@ func (s *site) problem() string {
 	return s.sources[""].problem
 }
 
-// The replicated list is always "ab".
+// The replicated list is always "ab". A file that lacks committed entries is reported, since the broker does not write it.
 func TestUpgradeChoosesNewerList(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
@@ -64,8 +64,9 @@ func TestUpgradeChoosesNewerList(t *testing.T) {
 				s := newSite(t, node, "yaml", histories(c.file))
 				s.write(datadir.ListsFile, string(s.byList(revisions.Digest([]byte(histories(c.written))))))
 				s.must(term.PutFile(legacyListsFile, s.byList(histories("ab"))))
+				isOutdated := c.file != c.want && (first || c.file != "a") // after the first commit, "b" is a stored change
 				for range 2 {
-					if got, problem := historyNames(s.lead(term)), s.problem(); got != c.want || problem != "" {
+					if got, problem := historyNames(s.lead(term)), s.problem(); got != c.want || isOutdated != (problem != "") {
 						t.Errorf("got %q, want %q; problem: %s", got, c.want, problem)
 					}
 					s.start(node)
