@@ -33,7 +33,7 @@ jobs:
         id: go
         with:
           # Its latest patch: go.mod names the oldest that will do.
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
       - name: Build

@@ -1,6 +1,6 @@
 # Builds an image from your own source; scripts/dist.sh builds the release images. Run from the repository root:
 #   docker build -f deploy/docker/Dockerfile -t ghcr.io/linnetmq/linnet .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

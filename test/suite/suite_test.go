@@ -15,7 +15,7 @@ import (
 func repository(t *testing.T, files map[string]string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	files["go.mod"] = "module " + program.Module + "\ngo 1.26\n"
+	files["go.mod"] = "module " + program.Module + "\ngo 1.27\n"
 	for name, text := range files {
 		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 			t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 func Test(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
-		"go.mod":          "module example.com/m\n\ngo 1.26\n",
+		"go.mod":          "module example.com/m\n\ngo 1.27\n",
 		"a.go":            "package m\n\nimport \"os\"\n\nconst Name, Size = os.DevNull, 1 << 30\n",
 		"a_windows.go":    "package m\n\nimport \"os\"\n",
 		"a_test.go":       "package m\n\nimport \"testing\"\n\nfunc Test(t *testing.T) { t.Log(Name) }\n",
