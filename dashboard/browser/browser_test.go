@@ -42,12 +42,12 @@ func run(m *testing.M) int {
 	if err != nil {
 		return fail(fmt.Errorf("%w: install Debian's package chromium, as make test-all does", err))
 	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.WSURLReadTimeout(2*patience))
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.StartTimeout(2*patience))
 	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	defer stop()
 	ctx, cancel := chromedp.NewContext(allocator, quiet...)
 	defer cancel()
-	if err := chromedp.Run(ctx); err != nil {
+	if err := chromedp.Do(ctx); err != nil {
 		return fail(fmt.Errorf("start the browser: %w", err))
 	}
 	browser = ctx
@@ -80,17 +80,21 @@ func openTabFor(t testing.TB, url string, most time.Duration) *tab {
 	ctx, cancel = context.WithTimeout(ctx, most)
 	t.Cleanup(cancel)
 	p := &tab{Context: ctx, t: t}
-	chromedp.ListenTarget(ctx, func(event any) {
+	err := chromedp.Listen(ctx, func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
-			p.note(e.ExceptionDetails.Error())
+			p.note((&chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails}).Error())
 		case *log.EventEntryAdded:
-			if e.Entry.Source == log.SourceSecurity {
+			if e.Entry.Source == log.EntrySourceSecurity {
 				p.note(e.Entry.Text)
 			}
 		}
 	})
-	p.run(log.Enable(), chromedp.EmulateViewport(1280, 900), chromedp.Navigate(url))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.call(log.Enable, cdp.Empty{})
+	p.run(chromedp.EmulateViewport(1280, 900), chromedp.Navigate(url))
 	t.Cleanup(func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -104,16 +108,15 @@ func openTabFor(t testing.TB, url string, most time.Duration) *tab {
 // newWindow opens an empty one in a profile of its own.
 func newWindow(t testing.TB) target.ID {
 	t.Helper()
-	ctx := cdp.WithExecutor(browser, chromedp.FromContext(browser).Browser)
-	profile, err := target.CreateBrowserContext().WithDisposeOnDetach(true).Do(ctx)
+	profile, err := chromedp.CallBrowser(browser, target.CreateBrowserContext, target.CreateBrowserContextParams{DisposeOnDetach: new(true)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, err := target.CreateTarget("about:blank").WithBrowserContextID(profile).WithNewWindow(true).Do(ctx)
+	window, err := chromedp.CallBrowser(browser, target.CreateTarget, target.CreateTargetParams{URL: "about:blank", BrowserContextID: profile.BrowserContextID, NewWindow: new(true)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return id
+	return window.TargetID
 }
 
 func (p *tab) note(text string) {
@@ -122,11 +125,31 @@ func (p *tab) note(text string) {
 	p.said = append(p.said, text)
 }
 
-func (p *tab) run(actions ...chromedp.Action) {
+func (p *tab) run(actions ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
-	if err := chromedp.Run(p, actions...); err != nil {
+	if err := chromedp.Do(p, actions...); err != nil {
 		p.t.Fatal(err)
 	}
+}
+
+// get runs an action and returns its value.
+func (p *tab) get[T any](action chromedp.Action[T]) T {
+	p.t.Helper()
+	value, err := chromedp.Run(p, action)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return value
+}
+
+// call sends a command of the DevTools protocol and returns its result.
+func (p *tab) call[P, R any](command cdp.Command[P, R], params P) R {
+	p.t.Helper()
+	result, err := chromedp.Call(p, command, params)
+	if err != nil {
+		p.t.Fatalf("%s: %v", command.Method, err)
+	}
+	return result
 }
 
 // logIn opens the dashboard of a broker as admin.
@@ -163,9 +186,8 @@ func (p *tab) until(what, expression string) string {
 		}
 		return '';
 	})()`, helpers, patience.Milliseconds(), expression)
-	var value string
 	for range 3 { // a page that is loaded anew loses the script
-		err := chromedp.Run(p, chromedp.Evaluate(script, &value, func(e *runtime.EvaluateParams) *runtime.EvaluateParams { return e.WithAwaitPromise(true) }))
+		value, err := chromedp.Run(p, chromedp.Evaluate[string](script, chromedp.EvalAwaitPromise))
 		if err == nil && value != "" {
 			return value
 		}
@@ -176,8 +198,7 @@ func (p *tab) until(what, expression string) string {
 			p.t.Fatalf("%s: %v", what, err)
 		}
 	}
-	var text string
-	p.run(chromedp.Evaluate(`location.hash + '\n' + document.body.innerText`, &text))
+	text := p.get(chromedp.Evaluate[string](`location.hash + '\n' + document.body.innerText`))
 	p.t.Fatalf("waited in vain for %s on this page:\n%s", what, text)
 	return ""
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/heapprofiler"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/page"
@@ -172,15 +173,13 @@ func (p *tab) holds() map[string]float64 {
 	p.t.Helper()
 	least := map[string]float64{}
 	for range 5 {
-		p.run(performance.Enable(), heapprofiler.CollectGarbage(), chromedp.ActionFunc(func(ctx context.Context) error {
-			metrics, err := performance.GetMetrics().Do(ctx)
-			for _, m := range metrics {
-				if old, ok := least[m.Name]; !ok || m.Value < old {
-					least[m.Name] = m.Value
-				}
+		p.call(performance.Enable, performance.EnableParams{})
+		p.call(heapprofiler.CollectGarbage, cdp.Empty{})
+		for _, m := range p.call(performance.GetMetrics, cdp.Empty{}).Metrics {
+			if old, ok := least[m.Name]; !ok || m.Value < old {
+				least[m.Name] = m.Value
 			}
-			return err
-		}))
+		}
 	}
 	return least
 }
@@ -190,10 +189,13 @@ func TestSlowLine(t *testing.T) {
 	address := behindNginx(t, startBroker(t))
 	took := func(latency, rate float64) time.Duration {
 		p := openTab(t, "about:blank")
-		p.run(network.EmulateNetworkConditions(false, latency, rate, rate), chromedp.ActionFunc(func(ctx context.Context) error {
-			_, err := page.AddScriptToEvaluateOnNewDocument(`new MutationObserver(() => { if (document.forms.length > 0) window.formAt ??= performance.now(); }).observe(document, { childList: true, subtree: true })`).Do(ctx)
-			return err
-		}), chromedp.Navigate(address))
+		p.call(network.EmulateNetworkConditionsByRule, network.EmulateNetworkConditionsByRuleParams{
+			MatchedNetworkConditions: []*network.Conditions{{Latency: latency, DownloadThroughput: rate, UploadThroughput: rate}},
+		})
+		p.call(page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{
+			Source: `new MutationObserver(() => { if (document.forms.length > 0) window.formAt ??= performance.now(); }).observe(document, { childList: true, subtree: true })`,
+		})
+		p.run(chromedp.Navigate(address))
 		d, err := time.ParseDuration(p.until("the form", `field('Username') && Math.round(window.formAt) + 'ms'`))
 		if err != nil {
 			t.Fatal(err)

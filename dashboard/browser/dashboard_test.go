@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -39,10 +38,8 @@ func TestLogin(t *testing.T) {
 func TestWrongClock(t *testing.T) {
 	t.Parallel()
 	p := logIn(t, startBroker(t))
-	p.run(chromedp.ActionFunc(func(ctx context.Context) error {
-		_, err := page.AddScriptToEvaluateOnNewDocument(`const now = Date.now; Date.now = () => now() + 3_600_000;`).Do(ctx)
-		return err
-	}), chromedp.Reload())
+	p.call(page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: `const now = Date.now; Date.now = () => now() + 3_600_000;`})
+	p.run(chromedp.Reload())
 	p.see(".tile", "0/s")
 	p.until("a chart", `document.querySelector('.chart path')`)
 }

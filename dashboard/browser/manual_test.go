@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
@@ -106,7 +106,7 @@ func TestManualSearchIsQuick(t *testing.T) {
 	p.until("a page without the index", `!('manual' in globalThis)`)
 	p.fill("Search the manual", "queue")
 	p.see("#results", "results")
-	p.run(performance.Enable().WithTimeDomain(performance.EnableTimeDomainThreadTicks))
+	p.call(performance.Enable, performance.EnableParams{TimeDomain: performance.EnableTimeDomainThreadTicks})
 	before := p.busy()
 	p.until("results for each key", fmt.Sprintf(`{
 		const field = document.querySelector('header input');
@@ -128,15 +128,11 @@ func TestManualSearchIsQuick(t *testing.T) {
 func (p *tab) busy() time.Duration {
 	p.t.Helper()
 	var seconds float64
-	p.run(chromedp.ActionFunc(func(ctx context.Context) error {
-		metrics, err := performance.GetMetrics().Do(ctx)
-		for _, m := range metrics {
-			if m.Name == "TaskDuration" {
-				seconds = m.Value
-			}
+	for _, m := range p.call(performance.GetMetrics, cdp.Empty{}).Metrics {
+		if m.Name == "TaskDuration" {
+			seconds = m.Value
 		}
-		return err
-	}))
+	}
 	return time.Duration(seconds * float64(time.Second))
 }
 
@@ -147,7 +143,7 @@ func TestManualByKeyboard(t *testing.T) {
 	p.see("h1", "TLS")
 	p.run(chromedp.KeyEvent("/"), chromedp.KeyEvent("queues.policy\r"))
 	p.until("the row of the key", `document.querySelector('tr:target')?.innerText.includes('drop_newest')`)
-	p.run(chromedp.Evaluate(`history.back()`, nil))
+	p.run(chromedp.Evaluate[chromedp.Void](`history.back()`))
 	p.see("#results", "queues.policy")
 }
 
@@ -156,7 +152,7 @@ func TestManualRedirect(t *testing.T) {
 	t.Parallel()
 	for _, place := range []string{startBroker(t).page + "docs/", site(t)} {
 		p := openTab(t, place+"index.html")
-		p.run(chromedp.Evaluate(`location.href = 'backup.html#spread-out-reconnects'`, nil))
+		p.run(chromedp.Evaluate[chromedp.Void](`location.href = 'backup.html#spread-out-reconnects'`))
 		p.see("h2:target", "Spread out reconnects")
 	}
 }
@@ -209,7 +205,7 @@ func TestManualForEverybody(t *testing.T) {
 
 func (p *tab) theme(scheme string) {
 	p.t.Helper()
-	p.run(emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}))
+	p.call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
 }
 
 // accessible has axe-core look at the page by the rules of WCAG 2.2 AA.
@@ -219,7 +215,7 @@ func (p *tab) accessible(what string) {
 	if err != nil {
 		p.t.Fatalf("%v: run scripts/install-test-needs.sh npm, as make test-all does", err)
 	}
-	p.run(chromedp.Evaluate(string(axe), nil))
+	p.run(chromedp.Evaluate[chromedp.Void](string(axe)))
 	found := p.until("the findings of axe-core", `(await axe.run({ runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa'] })).violations
 		.map((v) => v.help + ': ' + v.nodes.slice(0, 3).map((n) => n.html).join(', ')).join('\n') || 'none'`)
 	if found != "none" {

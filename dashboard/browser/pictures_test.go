@@ -13,7 +13,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 )
 
@@ -77,8 +76,8 @@ func TestPictures(t *testing.T) {
 		}},
 		{"phone", "#/overview", "dark", 390, 688, func() { p.see(".state", slowClient) }},
 	} {
-		scheme := emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: picture.scheme}})
-		p.run(chromedp.EmulateViewport(picture.width, picture.height), scheme)
+		p.run(chromedp.EmulateViewport(picture.width, picture.height))
+		p.theme(picture.scheme)
 		p.open(picture.place)
 		picture.ready()
 		if size := p.photograph(dir, picture.name); size > largestPicture {
@@ -96,9 +95,7 @@ func TestPictures(t *testing.T) {
 // photograph writes a picture of the window into a folder, and returns its size.
 func (p *tab) photograph(dir, name string) int {
 	p.t.Helper()
-	var taken []byte
-	p.run(chromedp.CaptureScreenshot(&taken))
-	taken = shrink(p.t, taken)
+	taken := shrink(p.t, p.get(chromedp.CaptureScreenshot()))
 	if err := os.WriteFile(filepath.Join(dir, name+".png"), taken, 0o644); err != nil {
 		p.t.Fatal(err)
 	}

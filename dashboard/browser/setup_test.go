@@ -37,7 +37,7 @@ func TestPageOfSetup(t *testing.T) {
 	p.fill("Password", string(password))
 	p.click("Connect")
 	p.see("pre", "Cannot connect. Check that https"+strings.TrimSuffix(strings.TrimPrefix(b.urls[2], "wss"), "mqtt")+"healthz opens in this browser without a certificate warning.")
-	p.run(security.SetIgnoreCertificateErrors(true)) // as after the import of the authority
+	p.call(security.SetIgnoreCertificateErrors, security.SetIgnoreCertificateErrorsParams{Ignore: true}) // as after the import of the authority
 	p.click("Connect")
 	p.see("pre", "connected")
 	p.click("Publish")

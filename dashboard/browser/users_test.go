@@ -66,7 +66,7 @@ func (p *tab) importFile(name, text string) {
 		p.t.Fatal(err)
 	}
 	p.click("Import and export")
-	p.run(chromedp.SetUploadFiles("input[type=file]", []string{file}, chromedp.ByQuery))
+	p.run(chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), []string{file}))
 	p.click("Import")
 	p.see("dialog", name)
 	p.click("Import")
@@ -127,7 +127,7 @@ func TestUsersReadOnly(t *testing.T) {
 	p.see("tbody", "enabled, read-only")
 	connect("second password", true)
 
-	p.run(emulation.SetTimezoneOverride("Asia/Kolkata"))
+	p.call(emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: "Asia/Kolkata"})
 	p.click("ann")
 	p.fill("Expires (local time)", "2020-01-02T05:30")
 	p.save()
