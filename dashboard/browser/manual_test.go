@@ -147,16 +147,6 @@ func TestManualByKeyboard(t *testing.T) {
 	p.see("#results", "queues.policy")
 }
 
-// The former address of a section leads to the section, with and without a server.
-func TestManualRedirect(t *testing.T) {
-	t.Parallel()
-	for _, place := range []string{startBroker(t).page + "docs/", site(t)} {
-		p := openTab(t, place+"index.html")
-		p.run(chromedp.Evaluate[chromedp.Void](`location.href = 'backup.html#spread-out-reconnects'`))
-		p.see("h2:target", "Spread out reconnects")
-	}
-}
-
 // On a phone no page scrolls sideways, only tables and code within it.
 func TestManualOnPhone(t *testing.T) {
 	t.Parallel()

@@ -47,6 +47,7 @@ func TestSettingsAndAccounts(t *testing.T) {
 	colleague.logInAs("maria", "correct horse")
 	colleague.see("h1", "Overview")
 	p.click("Delete maria")
+	p.see("dialog", "maria will be logged out") // it opens after a request, and the row also has a Delete button
 	p.click("Delete")
 	p.see("main", "No named accounts")
 	colleague.see("button", "Log in")

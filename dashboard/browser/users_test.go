@@ -310,7 +310,7 @@ func TestUsersWithPasswordFile(t *testing.T) {
 	p.click("Generate")
 	p.fill("Read-only (cannot publish)", "")
 	p.click("Add")
-	p.see("table[aria-label=Users]", "ann\targon2id\tyes")
+	p.see("table[aria-label=Users]", "ann\targon2id\tthe API\tyes")
 }
 
 func TestFirstUser(t *testing.T) {
