@@ -24,6 +24,8 @@ func (s *session) refillNow() {
 		s.mu.Lock()
 		if !read {
 			b.endRefill(generation)
+		} else if s.client != nil || s.groupQueue() != nil { // a sender that found the refill running has left it to us
+			s.later(s.sendWaiting)
 		}
 	}
 }
