@@ -36,10 +36,10 @@ const (
 func (s *Store) checkPersistence() error {
 	ctx, cancel := s.timeout()
 	defer cancel()
-	// Hosted servers forbid these commands, so nothing is known about them.
+	// Hosted servers forbid CONFIG, so only INFO is known about them.
 	settings, _ := s.client.ConfigGet(ctx, "*append*").Result()
-	memory, _ := s.client.InfoMap(ctx, "memory").Result()
-	have, fix := persistenceOf(settings, memory["Memory"], s.synced.Load())
+	info, _ := s.client.InfoMap(ctx).Result()
+	have, fix := persistenceOf(settings, info, s.synced.Load())
 	if have < s.opts.Persistence {
 		return &PersistenceError{Have: have, Fix: fix}
 	}
@@ -65,15 +65,16 @@ func (e *PersistenceError) Error() string {
 // persistenceOf returns the most that a server can give, by the settings that it reveals, and those that would make it
 // Synced (https://redis.io/docs/latest/operate/oss_and_stack/management/persistence/). Eviction policies that begin with
 // volatile- are safe: they evict only keys with a time to live, and the store's records have none.
-func persistenceOf(settings, memory map[string]string, synced bool) (have Persistence, fix string) {
+func persistenceOf(settings map[string]string, info map[string]map[string]string, synced bool) (have Persistence, fix string) {
 	have = Synced
+	memory := info["Memory"]
 	var fixes []string
 	lower := func(applies bool, to Persistence, setting string) {
 		if applies {
 			have, fixes = min(have, to), append(fixes, setting)
 		}
 	}
-	lower(settings["appendonly"] == "no", NotPersistent, "appendonly yes")
+	lower(settings["appendonly"] == "no" || info["Persistence"]["aof_enabled"] == "0", NotPersistent, "appendonly yes")
 	lower(!synced && settings["appendfsync"] != "" && settings["appendfsync"] != "always", Written, "appendfsync always")
 	lower(settings["no-appendfsync-on-rewrite"] == "yes", Written, "no-appendfsync-on-rewrite no")
 	lower(strings.HasPrefix(memory["maxmemory_policy"], "allkeys-") && memory["maxmemory"] != "0", NotPersistent, "maxmemory-policy noeviction")

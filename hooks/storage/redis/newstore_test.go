@@ -65,7 +65,8 @@ func TestRequiredPersistence(t *testing.T) {
 		{"--appendonly yes --appendfsync always --no-appendfsync-on-rewrite yes", redis.Written, "no-appendfsync-on-rewrite no"},
 		{"--appendonly yes --appendfsync always --maxmemory 99mb --maxmemory-policy allkeys-lru", redis.NotPersistent, "maxmemory-policy noeviction"},
 		{"--appendonly yes --appendfsync always", redis.Synced, ""},
-		{"--rename-command CONFIG hidden", redis.Synced, ""},
+		{"--appendonly yes --rename-command CONFIG hidden", redis.Synced, ""},
+		{"--appendonly no --rename-command CONFIG hidden", redis.NotPersistent, "appendonly yes"},
 	} {
 		t.Run(test.args, func(t *testing.T) {
 			t.Parallel()
