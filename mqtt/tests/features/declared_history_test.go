@@ -435,9 +435,11 @@ func TestMessagesAreRefusedUntilLookupTableIsLoaded(t *testing.T) {
 		backend.Subscribe("out", 1)
 		device.Publish("other", "1", 1, false)
 		device.Send(&packets.Publish{Topic: "in", QoS: 1, PacketID: device.PacketID()})
-		if ack := mqtttest.Expect[*packets.Puback](device); !ack.Code.Failed() || h.MissingTable() != "sites" {
-			t.Errorf("before the table has loaded: %v, missing %q", ack.Code, h.MissingTable())
+		// Without a PUBACK, the client keeps the message.
+		if end := mqtttest.Expect[*packets.Disconnect](device); !end.Code.Failed() || h.MissingTable() != "sites" {
+			t.Errorf("before the table has loaded: %v, missing %q", end.Code, h.MissingTable())
 		}
+		device = mqtttest.Dial(t, s, mqtttest.Connect("device"))
 		device.Send(&packets.Publish{Topic: "$delayed/1/in", QoS: 1, PacketID: device.PacketID()})
 		mqtttest.Expect[*packets.Puback](device)
 		testkit.Advance(time.Minute / 4)
