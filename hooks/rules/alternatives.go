@@ -17,6 +17,8 @@ type AlternativesObserver interface {
 	MetBy(m *bridge.Message, payload []byte, met, open []string)
 	// Undecided is called for a message for which all alternatives are false, except for some open ones.
 	Undecided(topic string, open []string)
+	// UnmetWithout replaces Unmet for a message whose open alternatives are false if its missing fields count as nil.
+	UnmetWithout(topic string, open []string)
 }
 
 // alternative is an operand of the || operators at the top of a condition.
@@ -77,4 +79,16 @@ func (r *Rule) notifyUndecided(in *evalContext) {
 			follower.Undecided(in.message.Topic, open)
 		}
 	}
+}
+
+// notifyUnmet reports a message that has no output.
+func (r *Rule) notifyUnmet(in *evalContext, o Observer) {
+	if follower := r.alternativesObserver(); follower != nil && r.fields.lacksAny(in) {
+		r.prepareContext(in) // the prefilter may have decided
+		if met, open := r.weighAlternatives(in); len(met) == 0 && len(open) > 0 {
+			follower.UnmetWithout(in.message.Topic, open)
+			return
+		}
+	}
+	o.Unmet(in.message.Topic)
 }

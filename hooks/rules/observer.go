@@ -33,7 +33,7 @@ func (r *Rule) notify(in *evalContext, k *entry, payloads [][]byte) {
 		r.notifyMet(in, *o, payloads[len(payloads)-1])
 	case k != nil && r.isSustained(in, k):
 	default:
-		(*o).Unmet(in.message.Topic)
+		r.notifyUnmet(in, *o)
 	}
 }
 

@@ -13,7 +13,11 @@ const whileCondition time.Duration = -1
 // AlarmFollowsCondition reports whether the rule has an alarm that lasts as long as its condition, and has no timer.
 func (r *Rule) AlarmFollowsCondition() bool {
 	t := r.AlarmTarget()
-	return t != nil && (t.AlarmDuration == whileCondition || t.AlarmDuration == 0 && r.whyAlarmNeedsTimer() == "")
+	if t == nil || t.AlarmDuration != 0 {
+		return t != nil && t.AlarmDuration == whileCondition
+	}
+	// A condition with previous() may describe a change, such as a jump, that the next message says nothing about.
+	return r.whyAlarmNeedsTimer() == "" && (r.Silence > 0 || !previousCall.MatchString(r.When))
 }
 
 func (t *RuleTarget) alarmDuration() *Scalar {
@@ -46,7 +50,8 @@ func (r *Rule) whyAlarmNeedsTimer() string {
 }
 
 var (
-	changedCall = regexp.MustCompile(`\bchanged\s*\(`)
+	changedCall  = regexp.MustCompile(`\bchanged\s*\(`)
+	previousCall = regexp.MustCompile(`\bprevious\s*\(`)
 	// previousComparison captures the first argument of previous(), and the operator after the call.
 	previousComparison = regexp.MustCompile(`previous\(((?:[^,()]|\([^()]*\))+)[^()]*\)(<|>|==|!=)`)
 	oppositeOperators  = map[string]string{"<": ">", ">": "<", "==": "!=", "!=": "=="}

@@ -47,6 +47,7 @@ func TestAlarmFollowsItsConditionWhereverItCan(t *testing.T) {
 	for settings, want := range map[string]bool{
 		"when: payload > 30": true, `when: 'held(payload == 1, "5m")'`: true, "silence: 1m": true,
 		"value: payload": false, "when: changed(payload)": false, "window: 1m, when: window.count > 1": false,
+		"when: payload - previous(payload) > 5": false, `when: 'payload == 1 && previous(payload) == 0'`: false,
 	} {
 		r := ParseRule("{name: r, filters: [a], " + settings + ", to: [{alarm: x}]}")
 		if r.AlarmFollowsCondition() != want {

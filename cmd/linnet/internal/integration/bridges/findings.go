@@ -45,6 +45,8 @@ type finding struct {
 	EndReason string `json:"end_reason,omitzero"`
 	// Causes are the alternatives of the condition that were true when last decided; empty if that is unknown.
 	Causes []string `json:"causes,omitzero"`
+	// Separate means that each message that has met the condition lacked the fields of an alternative.
+	Separate bool `json:"separate,omitzero"`
 
 	stored time.Time // the value of Until in the store
 	hidden bool      // as of the last call of alarms

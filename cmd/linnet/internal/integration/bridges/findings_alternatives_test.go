@@ -39,3 +39,15 @@ func TestAlarmFollowsEachAlternativeInRandomHistories(t *testing.T) {
 		})
 	}
 }
+
+func TestOmittedFieldResolvesAlarmOnceTheFieldsHaveArrivedTogether(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newAlarmSite(t, alarmRule(`when: payload.t > 80 || payload.error == "overheat"`, "auto"))
+		for i, payload := range []string{`{"t": 90}`, `{"t": 90, "error": "overheat"}`, `{"t": 90}`, `{"t": 20}`} {
+			if s.publish("t", payload); (len(s.active()) > 0) != (i < 3) {
+				t.Errorf("after %s: %v", payload, s.active())
+			}
+		}
+	})
+}

@@ -86,21 +86,39 @@ func (c *conditionAlarm) MetBy(m *bridge.Message, payload []byte, met, open []st
 	if fs.tenants.OfTopic(m.Topic).Deleted() {
 		return
 	}
-	causes := append(fs.findLocked(c.rule, m.Topic).causesAmong(open), met...)
+	before := fs.findLocked(c.rule, m.Topic)
+	causes, separate := append(before.causesAmong(open), met...), len(open) > 0 && (!before.isActive() || before.Separate)
 	fs.raiseLocked(c.rule, alarm, 0)
 	if f := fs.findLocked(c.rule, m.Topic); f != nil {
-		fs.setCausesLocked(f, causes)
+		fs.setCausesLocked(f, causes, separate)
 	}
 }
 
-// Undecided implements rules.AlternativesObserver. The alarm ends once none of its causes is left.
-func (c *conditionAlarm) Undecided(topic string, open []string) {
+// UnmetWithout implements rules.AlternativesObserver. A device that sends all fields with a problem may omit one when it is
+// healthy. One that sends them separately says nothing about the fields that a message lacks.
+func (c *conditionAlarm) UnmetWithout(topic string, open []string) {
 	fs := c.findings
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	f := fs.findLocked(c.rule, topic)
+	if f.isActive() && !f.Separate {
+		open = nil
+	}
+	fs.keepCausesLocked(f, open)
+}
+
+// Undecided implements rules.AlternativesObserver.
+func (c *conditionAlarm) Undecided(topic string, open []string) {
+	fs := c.findings
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.keepCausesLocked(fs.findLocked(c.rule, topic), open)
+}
+
+// keepCausesLocked removes the causes that are not open, and ends the alarm with the last one; f may be nil.
+func (fs *findings) keepCausesLocked(f *finding, open []string) {
 	if causes := f.causesAmong(open); len(causes) > 0 {
-		fs.setCausesLocked(f, causes)
+		fs.setCausesLocked(f, causes, f.Separate)
 	} else if f.isActive() {
 		fs.endLocked(f, apitypes.AlarmResolved)
 	}
@@ -114,9 +132,9 @@ func (f *finding) causesAmong(alternatives []string) []string {
 	return slices.DeleteFunc(slices.Clone(alternatives), func(a string) bool { return len(f.Causes) > 0 && !slices.Contains(f.Causes, a) })
 }
 
-func (fs *findings) setCausesLocked(f *finding, causes []string) {
-	if slices.Sort(causes); !slices.Equal(f.Causes, causes) {
-		f.Causes, fs.unsaved[f.key()] = causes, f
+func (fs *findings) setCausesLocked(f *finding, causes []string, separate bool) {
+	if slices.Sort(causes); !slices.Equal(f.Causes, causes) || f.Separate != separate {
+		f.Causes, f.Separate, fs.unsaved[f.key()] = causes, separate, f
 		fs.saveSoonLocked()
 	}
 }

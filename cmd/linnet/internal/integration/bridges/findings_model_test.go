@@ -269,6 +269,8 @@ func TestMessageWithoutTheFieldDecidesNothing(t *testing.T) {
 		{`when: 'held(payload.s == "error", "1s") && payload.code == 500'`, failing, battery, healthy},
 		{"when: payload.t > 30 && payload.muted != true", `{"t": 35}`, battery, `{"t": 20}`},
 		{"when: payload.a > 8 || payload.b > 8", `{"b": 9}`, `{"a": 2}`, `{"a": 2, "b": 2}`},
+		{`when: payload.t > -10 || payload.door == "open"`, `{"door": "open"}`, `{"t": -18}`, `{"door": "closed"}`},
+		{`when: payload.leak == true || payload.door == "open"`, `{"leak": true}`, `{"door": "closed"}`, `{"leak": false}`},
 		// Healthy messages omit one of the fields.
 		{`when: payload.t > 30 || payload.s == "error"`, `{"t": 20, "s": "error"}`, battery, `{"t": 20}`},
 		{`when: payload.s == "error" || payload.t > 30`, `{"t": 35}`, battery, `{"t": 20}`},
