@@ -246,6 +246,7 @@ func (c *Client) writeRest(l output, written int) {
 	defer mb.writers.remove(c)
 	mb.wake()
 	for {
+		mb.writers.setWriting(c, &l)
 		if err := c.writeAll(l, written); err != nil {
 			c.writeFailed(err)
 			return

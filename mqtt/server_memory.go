@@ -31,6 +31,7 @@ type memoryBudget struct {
 
 	borrowed, borrowedBytes atomic.Int64 // the QoS 0 messages in the queues of clients; see session_qos0.go
 	writers                 blockedWriters
+	shared                  sharedPayloads
 
 	asleep atomic.Bool   // no check is due until wake is called
 	woken  chan struct{} // capacity 1
@@ -96,7 +97,7 @@ const (
 type memoryUse struct {
 	writers                  []*Client // the connections with lasting output
 	inBuffers, largestBuffer int64
-	backlogs                 int64 // queues, windows and outbound buffers, with each message once per receiver
+	backlogs                 int64 // queues, windows and outbound buffers
 	elsewhere                int64 // retained and delayed messages, history readers, and what hooks have charged
 	held                     int64 // those two, and the large packets that are being handled
 }
@@ -104,9 +105,10 @@ type memoryUse struct {
 func (mb *memoryBudget) measure() memoryUse {
 	s := mb.server
 	u := memoryUse{writers: mb.writers.list(), elsewhere: mb.longLived() + s.delayed.Memory() + s.histories.Memory()}
+	seen := make(map[payloadID]bool)
 	for _, c := range u.writers {
 		pending := c.out.pendingHint.Load()
-		u.inBuffers, u.largestBuffer = u.inBuffers+pending, max(u.largestBuffer, pending)
+		u.inBuffers, u.largestBuffer = u.inBuffers+max(0, pending-mb.repeatedInBuffer(c, seen)), max(u.largestBuffer, pending)
 	}
 	if !s.hasChosenBudget() { // what was stored when there was more memory must not lock clients out
 		u.elsewhere = min(u.elsewhere, mb.limit()/2)
@@ -172,15 +174,15 @@ const maximumQueueMemory = 256 << 20
 // mustSpill reports whether the queues together have reached maximumQueueMemory.
 func (mb *memoryBudget) mustSpill() bool { return mb.inQueues() >= maximumQueueMemory }
 
-// inQueues returns the bytes in all queues and in-flight windows, counting a message once per receiver. It leaves out
-// the borrowed ones.
+// inQueues returns the bytes in all queues and in-flight windows. It leaves out the borrowed ones, and counts a message
+// once per receiver, except as in server_memory_shared.go.
 func (mb *memoryBudget) inQueues() int64 {
 	s := mb.server
 	held := s.stats.queuedBytes.Load() - mb.borrowedBytes.Load()
 	for i := range s.stats.shards {
 		held += s.stats.shards[i].inflightBytes.Load()
 	}
-	return held
+	return max(0, held-mb.shared.repeated.Load()) // a session adds to the shards only when it is unlocked
 }
 
 // queuesFull reports whether all queues together have reached MaximumQueuedMessages. It logs that once, and

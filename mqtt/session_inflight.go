@@ -7,21 +7,20 @@ package mqtt
 
 // beginFlight counts a message that has entered the window and uses the send quota.
 func (s *session) beginFlight(m *Message) {
-	s.addInflight(1, m.size())
+	s.countInflight(1, m)
 	s.outstanding++
 }
 
 // endFlight reverses beginFlight.
 func (s *session) endFlight(m *Message) {
-	s.addInflight(-1, -m.size())
+	s.countInflight(-1, m)
 	s.outstanding--
 }
 
 // countInflight counts a message that enters (1) or leaves (-1) the window. The send quota does not change.
-func (s *session) countInflight(n int, m *Message) { s.addInflight(n, int64(n)*m.size()) }
-
-// addInflight adds a number of messages and their total size to the counters. The send quota does not change.
-func (s *session) addInflight(n int, bytes int64) {
+func (s *session) countInflight(n int, m *Message) {
+	bytes := int64(n) * m.size()
+	s.server.memory.countHolder(n, m)
 	s.inflightBytes += bytes
 	s.tally.inflight += int32(n)
 	s.tally.inflightBytes += bytes

@@ -81,6 +81,8 @@ func (s *session) countQueued(n int64, d delivery) {
 	if s.borrows(&d) {
 		s.server.memory.borrowed.Add(n)
 		s.server.memory.borrowedBytes.Add(n * d.msg.size())
+	} else {
+		s.server.memory.countHolder(int(n), d.msg)
 	}
 	if d.qos == 0 && n > 0 {
 		s.qos0Waits.Store(true)

@@ -69,3 +69,34 @@ func TestDefaultBudgetLimitsStoppedSubscribers(t *testing.T) {
 		expectServed(t, s)
 	})
 }
+
+// The subscribers do not read until the whole firmware has been published.
+func TestBroadcastCountsOnceAgainstTheBudget(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const budget, size, parts = 8 << 20, 512 << 10, 6
+		s := mqtttest.NewServerWith(t, &mqtt.Options{AvailableMemory: 4 * budget, SysTopicResendInterval: -1})
+		fleet := make([]*mqtttest.Client, 40)
+		for i := range fleet {
+			fleet[i] = mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, fmt.Sprint(i)), 1))
+			fleet[i].Subscribe("firmware", 1)
+		}
+		backend := mqtttest.Dial(t, s, mqtttest.Connect("backend"))
+		for range parts {
+			backend.Publish("firmware", strings.Repeat("x", size), 1, false)
+			testkit.Advance(time.Second)
+		}
+		if held := s.Stats().HeldBytes; held < parts*size || held > (parts+2)*size {
+			t.Errorf("%d bytes are held for %d", held, parts*size)
+		}
+		for _, device := range fleet {
+			for range parts {
+				device.Send(&packets.Puback{PacketID: mqtttest.Expect[*packets.Publish](device).PacketID})
+			}
+		}
+		testkit.Advance(time.Second)
+		if st := s.Stats(); st.HeldBytes != 0 || st.MessagesDropped != 0 {
+			t.Errorf("%d bytes are still held; dropped: %v", st.HeldBytes, st.Dropped)
+		}
+	})
+}
