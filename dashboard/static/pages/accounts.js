@@ -58,6 +58,7 @@ async function remove(account) {
     const keysTo = h('select', {}, h('option', { value: '' }, 'Revoke them'), [...others].map((name) => h('option', { value: name }, `Hand them over to ${visible(name)}`)));
     const text = h('div', { class: 'stack' }, h('p', {}, `${visible(account.name)} will be logged out.`),
       owned.length > 0 && [h('p', {}, `The account owns these API keys: ${owned.map((k) => visible(k.name)).join(', ')}.`), h('label', {}, 'Its API keys', keysTo)]);
+    if (document.querySelector('dialog[open]')) return undefined; // a second click, while the lists were loading
     if (!await ask('Delete this account?', text, 'Delete')) return undefined;
     await send('DELETE', path(account), { query: { keys_to: keysTo.value || undefined } });
     return 'Deleted.';
