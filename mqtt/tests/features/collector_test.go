@@ -64,6 +64,7 @@ func TestLargePacketOfCollector(t *testing.T) {
 		mqtttest.Expect[*packets.Connack](c)
 		c.Send(&packets.Publish{Topic: "t", Payload: make([]byte, 2<<20), QoS: 1, PacketID: 1})
 		mqtttest.Expect[*packets.Puback](c)
+		synctest.Wait() // until the PUBACK's write has returned
 		if held := s.Stats().HeldBytes; held != 0 {
 			t.Errorf("%d bytes are held at the end", held)
 		}

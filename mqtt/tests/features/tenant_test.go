@@ -310,7 +310,8 @@ func TestFullQueueQuotaCannotBlockReservedTopics(t *testing.T) {
 func TestTenantCannotFillOperatorsGroup(t *testing.T) {
 	for _, policy := range []mqtt.QueuePolicy{mqtt.RejectPublish, mqtt.DropNewest} {
 		withTenants(t, mqtt.TenantQuota{}, func(t *testing.T, sc tenantScenario) {
-			if _, err := sc.AddConsumerGroup("g", mqtt.ConsumerGroupOptions{Filter: "+/job", MaximumBytes: 50_000, QueuePolicy: policy}); err != nil {
+			group, err := sc.AddConsumerGroup("g", mqtt.ConsumerGroupOptions{Filter: "+/job", MaximumBytes: 50_000, QueuePolicy: policy})
+			if err != nil {
 				t.Fatal(err)
 			}
 			publish := func(tenant string, qos byte) error {
@@ -326,20 +327,19 @@ func TestTenantCannotFillOperatorsGroup(t *testing.T) {
 				if err := publish("b", 1); err != nil {
 					t.Fatal(err)
 				}
+				synctest.Wait()
+				queued, byTopic := group.Info().Messages, map[string]int{}
 				worker := mqtttest.Dial(t, sc.Server, testkit.CleanConnect(packets.V5, "worker"))
 				worker.Subscribe("$share/g/+/job", 1)
-				var earlier int
-				for ; ; earlier++ {
+				for range queued {
 					m := mqtttest.Expect[*packets.Publish](worker)
 					if m.QoS > 0 {
 						worker.Send(&packets.Puback{PacketID: m.PacketID})
 					}
-					if m.Topic == "b/job" {
-						break
-					}
+					byTopic[m.Topic]++
 				}
-				if earlier < 70 {
-					t.Errorf("the queue had only %d messages of the large tenant", earlier)
+				if byTopic["a/job"] < 70 || byTopic["b/job"] != 1 {
+					t.Errorf("the queue had %v", byTopic)
 				}
 				worker.Disconnect(packets.CodeSuccess)
 				synctest.Wait()
