@@ -31,7 +31,7 @@ func shortenProblems(_ huma.Context, _ string, v any) (any, error) {
 		})
 	}
 	if more := len(p.Errors) - maximumDetails; more > 0 {
-		short.Errors = append(short.Errors, &huma.ErrorDetail{Message: fmt.Sprintf("and %d more", more)})
+		short.Errors = append(short.Errors, &huma.ErrorDetail{Message: fmt.Sprintf("and at least %d more", more)}) // huma stops at 100
 	}
 	return &short, nil
 }

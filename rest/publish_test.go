@@ -39,7 +39,9 @@ type deadlines struct {
 }
 
 func (d *deadlines) SetReadDeadline(at time.Time) error {
-	d.read = at
+	if !at.IsZero() { // it is cleared once the request has been read
+		d.read = at
+	}
 	return nil
 }
 

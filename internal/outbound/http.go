@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"reflect"
 	"time"
 )
 
@@ -57,7 +58,7 @@ func SecureRedirects(next *http.Request, via []*http.Request) error {
 // program may have changed or replaced.
 func NewClient(transport http.RoundTripper, redirects RedirectPolicy) *http.Client {
 	if standard, ok := http.DefaultTransport.(*http.Transport); ok && transport == nil && standard.ForceAttemptHTTP2 { // other clones offer HTTP/2 without speaking it
-		if clone := standard.Clone(); clone.HTTP2 == nil {
+		if clone := standard.Clone(); clone.HTTP2 == nil || reflect.ValueOf(*clone.HTTP2).IsZero() { // net/http fills in an empty one
 			clone.HTTP2, transport = healthCheck(), clone
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // and refuse the message only if they would put that string into JSON.
 func JSON(value any) ([]byte, error) {
 	text, err := marshal(value)
-	if bytes.Contains(text, []byte(`\ufffd`)) { // what encoding/json writes for an invalid byte
+	if bytes.Contains(text, []byte("\ufffd")) { // what encoding/json writes for an invalid byte
 		return appendVerbatim(text[:0], value)
 	}
 	return text, err

@@ -223,12 +223,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 		return NeedsValue(bare.GetFlag())
 	}
 	if wrong, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		f := wrong.GetFlag()
-		advice := wrong.Unwrap().Error() // Linnet's own flag types explain themselves
-		if _, parsing := errors.AsType[*strconv.NumError](wrong.Unwrap()); parsing && expectedValues[f.Value.Type()] != "" {
-			advice = "use " + expectedValues[f.Value.Type()]
-		}
-		return cli.Usagef("flag --%s: invalid value %q; %s", f.Name, wrong.GetValue(), advice)
+		return cli.Usagef("flag --%s: invalid value %q; %s", wrong.GetFlag().Name, wrong.GetValue(), wrong.Unwrap())
 	}
 	return cli.WrongUsage(err)
 }
@@ -237,11 +232,6 @@ func FlagError(cmd *cobra.Command, err error) error {
 func NeedsValue(f *pflag.Flag) error {
 	_, usage := pflag.UnquoteUsage(f)
 	return cli.Usagef("flag --%s requires a value: %s", f.Name, usage)
-}
-
-// expectedValues describes the values of each pflag type.
-var expectedValues = map[string]string{
-	"int": "an integer", "int64": "an integer", "uint": "a non-negative integer", "bool": "true or false", "uint8": "an integer from 0 to 255",
 }
 
 // memberFlags are refused with config.MembersRemoved.

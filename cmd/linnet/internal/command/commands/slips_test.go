@@ -133,7 +133,7 @@ var wrongCommands = []slip{
 	{"--durability sync", "use fsync, os or none"},
 	{"--shutdown-timeout -1s", "use a duration such as 30s"},
 	{"--shutdown-timeout 10", "use a duration such as 30s"},
-	{"-w many", "use an integer"},
+	{"-w many", "must be an integer"},
 	{"\u2013p 1884", "retype it with -"},
 
 	// Flags of a client.
@@ -164,7 +164,7 @@ var wrongCommands = []slip{
 	{"pub -t a -m b -I c", "use --id (-i)"},
 	{"pub -t a -m b -c", "flag -c requires -i"},
 	{"pub -t a -m b -q 3", "use 0, 1 or 2"},
-	{"pub -t a -m b --qos high", "use an integer"},
+	{"pub -t a -m b --qos high", "must be an integer"},
 	{"pub -t a -m b -V 5.1", "use 5, 311 or 31"},
 	{"pub -t a -m b --mqtt-version 5", "use --protocol-version (-V)"},
 	{"pub -t a -m b --ca ca.pem", "use --cafile FILE"},

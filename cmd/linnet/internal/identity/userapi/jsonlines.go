@@ -121,7 +121,8 @@ func decodeEntry(line []byte) (*entry, error) {
 	decoder.DisallowUnknownFields()
 	err := decoder.Decode(e)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		return nil, fmt.Errorf("%s: unexpected %s; expected %s", wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], wrong.Value, expectedForm(wrong.Type))
+		field := strings.TrimRight(wrong.Field, ".0123456789") // without the index in a list
+		return nil, fmt.Errorf("%s: unexpected %s; expected %s", field[strings.LastIndexByte(field, '.')+1:], wrong.Value, expectedForm(wrong.Type))
 	}
 	switch _, badTime := errors.AsType[*time.ParseError](err); {
 	case badTime || err != nil && strings.HasPrefix(err.Error(), "Time."): // the error for a value that is not a string has no type
