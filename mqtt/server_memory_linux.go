@@ -8,5 +8,5 @@ func hostMemory() int64 {
 	if syscall.Sysinfo(&info) != nil {
 		return 0
 	}
-	return int64(info.Totalram) * int64(info.Unit) //nolint:gosec // far below the range of an int64
+	return int64(info.Totalram) * int64(info.Unit)
 }

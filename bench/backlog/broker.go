@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,6 +21,7 @@ type broker struct {
 	program, dir string
 	process      *brokerproc.Process
 	address      string
+	out          io.Writer // for the results
 }
 
 func (b *broker) start(ctx context.Context) error {
@@ -55,7 +57,7 @@ func (b *broker) restart(ctx context.Context) error {
 		return err
 	}
 	_, err = c.ReadPacket()
-	fmt.Printf("restart after a crash: ready after %v, first message after %v\n", ready, since(began))
+	fmt.Fprintf(b.out, "restart after a crash: ready after %v, first message after %v\n", ready, since(began))
 	return errors.Join(err, c.Close())
 }
 
@@ -82,7 +84,7 @@ func (b *broker) measure(ctx context.Context, phase string, work func() error) e
 		return fmt.Errorf("%s: %w", phase, err)
 	}
 	percentile := func(p int) time.Duration { return latencies[len(latencies)*p/100].Round(10 * time.Microsecond) }
-	fmt.Printf("%-8s %9v %9v %10s %10s %10s %10v %10v\n", phase, since(began).Round(100*time.Millisecond), b.cpuTime()-cpu,
+	fmt.Fprintf(b.out, "%-8s %9v %9v %10s %10s %10s %10v %10v\n", phase, since(began).Round(100*time.Millisecond), b.cpuTime()-cpu,
 		mebibytes(resident), mebibytes(anon), mebibytes(b.diskBytes()), percentile(50), percentile(99))
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -33,14 +34,14 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: backlog [flags] LINNET; -n is at least 1, -size at least 8, and -drain from 0 to 1")
 		os.Exit(2)
 	}
-	if err := run(context.Background(), flag.Arg(0), s); err != nil {
+	if err := run(context.Background(), os.Stdout, flag.Arg(0), s); err != nil {
 		fmt.Fprintln(os.Stderr, "backlog:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, program string, s settings) (err error) {
-	b := new(broker)
+func run(ctx context.Context, out io.Writer, program string, s settings) (err error) {
+	b := &broker{out: out}
 	if b.program, err = filepath.Abs(program); err != nil {
 		return err
 	}
@@ -54,7 +55,7 @@ func run(ctx context.Context, program string, s settings) (err error) {
 	if err := subscribe(ctx, b.address); err != nil {
 		return err
 	}
-	fmt.Printf("%-8s %9s %9s %10s %10s %10s %10s %10s\n", "phase", "time", "CPU", "peak RSS", "anonymous", "disk", "median", "p99")
+	fmt.Fprintf(b.out, "%-8s %9s %9s %10s %10s %10s %10s %10s\n", "phase", "time", "CPU", "peak RSS", "anonymous", "disk", "median", "p99")
 	for _, step := range []func() error{
 		func() error {
 			return b.measure(ctx, "idle", func() error { <-time.After(5 * time.Second); return nil })
@@ -85,9 +86,9 @@ func deleteSession(ctx context.Context, b *broker, wait time.Duration) error {
 		<-time.After(100 * time.Millisecond)
 	}
 	if b.diskBytes() > goal {
-		fmt.Printf("deletion: CONNACK after %v; the disk space has NOT returned after %v\n", answered, wait)
+		fmt.Fprintf(b.out, "deletion: CONNACK after %v; the disk space has NOT returned after %v\n", answered, wait)
 	} else {
-		fmt.Printf("deletion: CONNACK after %v; at most %s on disk after %v\n", answered, mebibytes(goal), since(began))
+		fmt.Fprintf(b.out, "deletion: CONNACK after %v; at most %s on disk after %v\n", answered, mebibytes(goal), since(began))
 	}
 	<-time.After(5*time.Second - time.Since(began)) // for enough samples of the latency
 	return c.Close()

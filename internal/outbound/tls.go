@@ -44,7 +44,7 @@ func (t TLS) Config(addresses ...string) (*tls.Config, error) {
 		c.Certificates = []tls.Certificate{pair}
 		c.GetClientCertificate = renewable(&pair, t.CertFile, t.KeyFile)
 	}
-	c.InsecureSkipVerify = t.Verify != "" && t.Verify != "host"
+	c.InsecureSkipVerify = t.Verify != "" && t.Verify != "host" //nolint:gosec // the operator has chosen it
 	if c.InsecureSkipVerify && t.Verify != "none" {
 		c.VerifyConnection = func(state tls.ConnectionState) error {
 			if err := verifyAuthority(state.PeerCertificates, c.RootCAs); err != nil || t.Verify == "authority" {

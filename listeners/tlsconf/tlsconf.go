@@ -283,7 +283,7 @@ func (s *Source) load() error {
 	}}
 	s.o.Tickets.install(next.config)
 	if s.o.OldDevices {
-		next.config.MinVersion, next.config.CipherSuites = tls.VersionTLS10, append(suites(), oldSuites()...)
+		next.config.MinVersion, next.config.CipherSuites = tls.VersionTLS10, append(suites(), oldSuites()...) //nolint:gosec // the operator has chosen it
 	}
 	intermediates, err := pemfile.AuthoritiesInAll(s.o.ChainFile, s.o.CADirectory)
 	if err != nil {

@@ -29,7 +29,7 @@ func Reserve() (port int, release func(), err error) {
 			continue
 		}
 		release := func() { _ = lock.Close() }                               // nothing was sent
-		if l, err := net.Listen("tcp", ":"+strconv.Itoa(port)); err == nil { //nolint:noctx // it listens at once
+		if l, err := net.Listen("tcp", ":"+strconv.Itoa(port)); err == nil { //nolint:noctx,gosec // it checks all addresses, and closes at once
 			_ = l.Close() // it had no connection
 			return port, release, nil
 		}

@@ -77,13 +77,13 @@ func confirmRevocation(ctx context.Context, std cli.Streams, api *apiClient, acc
 	if err := api.call(ctx, http.MethodGet, "/keys", nil, nil, &list); err != nil {
 		return err
 	}
-	owned := ""
+	var owned strings.Builder
 	for i := range list.Keys {
 		if key := &list.Keys[i]; key.Account == account {
-			owned += fmt.Sprintf("  %s  %s\n", key.ID, printableText(key.Name))
+			fmt.Fprintf(&owned, "  %s  %s\n", key.ID, printableText(key.Name))
 		}
 	}
-	if owned != "" && !std.Confirm("This revokes the account's API keys:\n"+owned+"Continue?") {
+	if owned.Len() > 0 && !std.Confirm("This revokes the account's API keys:\n"+owned.String()+"Continue?") {
 		return errors.New("nothing was changed; if the keys are still needed, " + remedy)
 	}
 	return nil

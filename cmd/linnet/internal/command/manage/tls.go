@@ -79,7 +79,7 @@ func (t *tlsFlags) loadCAs(c *tls.Config, pinned string) error {
 		return nil
 	}
 	// The name in the certificate is meant for remote clients, and pinning proves more than a signature.
-	c.InsecureSkipVerify = true
+	c.InsecureSkipVerify = true //nolint:gosec // replaced by VerifyConnection
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		if slices.ContainsFunc(known, s.PeerCertificates[0].Equal) {
 			return nil

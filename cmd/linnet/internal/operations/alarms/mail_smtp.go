@@ -77,7 +77,7 @@ func (m *mailer) withSession(ctx context.Context, localTLS bool, use func(sessio
 	if port == implicitTLSPort {
 		session, err = sendEHLO(tls.Client(conn, config), host)
 	} else if session, err = sendEHLO(conn, host); err == nil && (!local || localTLS) {
-		config.InsecureSkipVerify = local // a local server is trusted even without TLS
+		config.InsecureSkipVerify = local //nolint:gosec // a local server is trusted even without TLS
 		err = startTLS(session, config)
 	}
 	if err == nil {

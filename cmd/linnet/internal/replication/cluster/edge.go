@@ -215,7 +215,7 @@ func discoveryTLS(conf *tls.Config, name string) *tls.Config {
 		return nil
 	}
 	conf = conf.Clone()
-	conf.InsecureSkipVerify = true // replaced by VerifyConnection
+	conf.InsecureSkipVerify = true //nolint:gosec // replaced by VerifyConnection
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
 		leaf, o := s.PeerCertificates[0], x509.VerifyOptions{Roots: conf.RootCAs, Intermediates: x509.NewCertPool(), DNSName: name}
 		for _, cert := range s.PeerCertificates[1:] {
