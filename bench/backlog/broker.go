@@ -57,7 +57,7 @@ func (b *broker) restart(ctx context.Context) error {
 		return err
 	}
 	_, err = c.ReadPacket()
-	fmt.Fprintf(b.out, "restart after a crash: ready after %v, first message after %v\n", ready, since(began))
+	b.report("restart after a crash: ready after %v, first message after %v\n", ready, since(began))
 	return errors.Join(err, c.Close())
 }
 
@@ -84,7 +84,7 @@ func (b *broker) measure(ctx context.Context, phase string, work func() error) e
 		return fmt.Errorf("%s: %w", phase, err)
 	}
 	percentile := func(p int) time.Duration { return latencies[len(latencies)*p/100].Round(10 * time.Microsecond) }
-	fmt.Fprintf(b.out, "%-8s %9v %9v %10s %10s %10s %10v %10v\n", phase, since(began).Round(100*time.Millisecond), b.cpuTime()-cpu,
+	b.report("%-8s %9v %9v %10s %10s %10s %10v %10v\n", phase, since(began).Round(100*time.Millisecond), b.cpuTime()-cpu,
 		mebibytes(resident), mebibytes(anon), mebibytes(b.diskBytes()), percentile(50), percentile(99))
 	return nil
 }
@@ -125,4 +125,9 @@ func (b *broker) diskBytes() (sum int64) {
 		return nil
 	})
 	return sum
+}
+
+// report prints a result.
+func (b *broker) report(format string, args ...any) {
+	_, _ = fmt.Fprintf(b.out, format, args...) // a failure cannot be reported either
 }

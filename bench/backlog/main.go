@@ -55,7 +55,7 @@ func run(ctx context.Context, out io.Writer, program string, s settings) (err er
 	if err := subscribe(ctx, b.address); err != nil {
 		return err
 	}
-	fmt.Fprintf(b.out, "%-8s %9s %9s %10s %10s %10s %10s %10s\n", "phase", "time", "CPU", "peak RSS", "anonymous", "disk", "median", "p99")
+	b.report("%-8s %9s %9s %10s %10s %10s %10s %10s\n", "phase", "time", "CPU", "peak RSS", "anonymous", "disk", "median", "p99")
 	for _, step := range []func() error{
 		func() error {
 			return b.measure(ctx, "idle", func() error { <-time.After(5 * time.Second); return nil })
@@ -86,9 +86,9 @@ func deleteSession(ctx context.Context, b *broker, wait time.Duration) error {
 		<-time.After(100 * time.Millisecond)
 	}
 	if b.diskBytes() > goal {
-		fmt.Fprintf(b.out, "deletion: CONNACK after %v; the disk space has NOT returned after %v\n", answered, wait)
+		b.report("deletion: CONNACK after %v; the disk space has NOT returned after %v\n", answered, wait)
 	} else {
-		fmt.Fprintf(b.out, "deletion: CONNACK after %v; at most %s on disk after %v\n", answered, mebibytes(goal), since(began))
+		b.report("deletion: CONNACK after %v; at most %s on disk after %v\n", answered, mebibytes(goal), since(began))
 	}
 	<-time.After(5*time.Second - time.Since(began)) // for enough samples of the latency
 	return c.Close()
