@@ -98,7 +98,7 @@ func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
 		offset = max(0, q.Offset)
 	}
 	list := subscriptionList{
-		selection: selection[*subscription]{limit: offset + limit + 1, after: after}, order: q.Order, search: strings.ToLower(q.Search), tenant: q.Tenant,
+		limit: offset + limit + 1, after: after, order: q.Order, search: strings.ToLower(q.Search), tenant: q.Tenant,
 	}
 	switch {
 	case q.ClientID != "":
@@ -248,10 +248,8 @@ func (l *subscriptionList) page(s *Server, q *SubscriptionQuery, limit, offset i
 func (sub *subscription) info(s *Server) SubscriptionInfo {
 	share, _, _ := topics.SplitShare(sub.filter)
 	info := SubscriptionInfo{
-		Subscription: packets.Subscription{
-			Filter: sub.filter, QoS: sub.qos, NoLocal: sub.noLocal,
-			RetainAsPublished: sub.retainAsPublished, RetainHandling: sub.retainHandling,
-		},
+		Filter: sub.filter, QoS: sub.qos, NoLocal: sub.noLocal,
+		RetainAsPublished: sub.retainAsPublished, RetainHandling: sub.retainHandling,
 		SubscriptionID: sub.id, ShareName: share, At: s.clock.Wall(sub.at),
 		Prefix: sub.filter[:sub.prefix], Replaying: sub.replay != nil && sub.replay.running.Load(),
 	}

@@ -262,7 +262,7 @@ func (b *streamBatch) enter(s *Server) bool {
 		return false
 	}
 	if b.server, b.entered = s, true; b.in == nil {
-		b.in = &inbound{publisher: publisher{router: router{server: s, shard: uint32(s.nextKey())}}, handle: (*inbound).handleConnected}
+		b.in = &inbound{server: s, shard: uint32(s.nextKey()), handle: (*inbound).handleConnected}
 	}
 	return true
 }

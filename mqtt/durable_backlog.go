@@ -89,7 +89,7 @@ type backlog struct {
 }
 
 func newBacklog(number uint64) *backlog {
-	b := &backlog{sessionID: number, next: 1, sent: 1, seqStates: seqStates{stable: 1, from: 1}}
+	b := &backlog{sessionID: number, next: 1, sent: 1, stable: 1, from: 1}
 	b.opened.Store(true)
 	b.confirmed.invalidate()
 	return b

@@ -72,7 +72,7 @@ func (s *Server) newInbound(c *Client) *inbound {
 
 // newInjector returns a reader without a connection, which handles packets that the program injects for c.
 func (s *Server) newInjector(c *Client, sess *session) *inbound {
-	return &inbound{publisher: publisher{router: router{server: s, self: sess}, client: c}}
+	return &inbound{server: s, self: sess, client: c}
 }
 
 // recycle returns the reader to the pool. Nothing else may refer to it.

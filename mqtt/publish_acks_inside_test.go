@@ -90,7 +90,7 @@ func TestRefusalBehindOthersIsCountedOnce(t *testing.T) {
 	defer s.Close()
 	c := s.newClient(nil, "l")
 	c.version = packets.V5
-	in := &inbound{publisher: publisher{router: router{server: s}, client: c}}
+	in := &inbound{server: s, client: c}
 	in.deferAck(pendingAck{t: packets.TypePuback, id: 1})
 	if err := in.refuse(&publication{sentQoS: 1, packetID: 2}, "t", errNotAuthorized); err != nil {
 		t.Fatal(err)

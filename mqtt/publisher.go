@@ -16,7 +16,7 @@ type publisher struct {
 
 // newPublisher returns a publisher for c. The caller must call finish.
 func (s *Server) newPublisher(c *Client) *publisher {
-	return &publisher{router: router{server: s, now: s.clock.Now()}, client: c}
+	return &publisher{server: s, now: s.clock.Now(), client: c}
 }
 
 // finish commits the changes that are not committed yet, and flushes the receivers.

@@ -73,7 +73,7 @@ func (s *session) sendRetainedDurable(c *Client, d delivery, cur *retainedCursor
 	if !mustStage {
 		level = StoreLazy // nothing waits for this commit
 	}
-	done := &commit{server: s.server, step: step, commitEffects: commitEffects{deliveries: []durableDelivery{{s, d.seq}}}}
+	done := &commit{server: s.server, step: step, deliveries: []durableDelivery{{s, d.seq}}}
 	tx.Commit(level, done.done)
 	if s.server.storeLoad() == storeSaturated {
 		s.streamPaused = s.server.spawn(func() {

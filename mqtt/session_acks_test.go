@@ -26,7 +26,7 @@ func TestPubrelOnReplacedConnection(t *testing.T) {
 		client  *Client
 		answers int
 	}{{"replaced", old, 0}, {"current", next, 4}} {
-		in := &inbound{publisher: publisher{router: router{server: s}, client: tt.client}}
+		in := &inbound{server: s, client: tt.client}
 		in.batchAck(byte(packets.TypePubrel)<<4|2, []byte{0, 7})
 		in.handleAckBatch()
 		_, known := sess.qos2.received[7]

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -92,10 +91,8 @@ func (sub *subscription) repeats(old *subscription) bool {
 func (sub *subscription) stored() *StoredSubscription {
 	return &StoredSubscription{
 		ClientID: sub.session.clientID, Session: sub.session.backlog.sessionID, SubscriptionID: sub.id, Replay: sub.replay.stored(),
-		Subscription: packets.Subscription{
-			Filter: sub.filter, QoS: sub.qos, NoLocal: sub.noLocal,
-			RetainAsPublished: sub.retainAsPublished, RetainHandling: sub.retainHandling,
-		},
+		Filter: sub.filter, QoS: sub.qos, NoLocal: sub.noLocal,
+		RetainAsPublished: sub.retainAsPublished, RetainHandling: sub.retainHandling,
 	}
 }
 

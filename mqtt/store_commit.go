@@ -198,7 +198,7 @@ var commitPool sync.Pool
 // recycle is called when the completer has finished with the commit.
 func (c *commit) recycle() {
 	if c.onDone != nil {
-		*c = commit{onDone: c.onDone, commitEffects: commitEffects{deliveries: reusable(c.deliveries)}}
+		*c = commit{onDone: c.onDone, deliveries: reusable(c.deliveries)}
 		commitPool.Put(c)
 	}
 }

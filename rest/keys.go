@@ -115,10 +115,10 @@ func (k *Keys) create(by *identity, tenant, tenantID, name string, scopes []apit
 		return apitypes.Key{}, "", err
 	}
 	id, secret := randomText(keyIDBytes), randomText(keySecretSize)
-	key := &storedKey{Key: apitypes.Key{
+	key := &storedKey{
 		ID: id, Name: name, Tenant: tenant, Scopes: slices.Compact(slices.Sorted(slices.Values(scopes))),
-		Created: time.Now().UTC().Truncate(time.Second), Expires: expires,
-	}, Hash: hashToken(secret, tenant), TenantID: tenantID}
+		Created: time.Now().UTC().Truncate(time.Second), Expires: expires, Hash: hashToken(secret, tenant), TenantID: tenantID,
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.countLocked(func(*storedKey) bool { return true }) >= maximumKeys {

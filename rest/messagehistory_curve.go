@@ -56,7 +56,7 @@ func (api *historyAPI) getHistoryCurve(ctx context.Context, in *curveInput) (*bo
 	if !viewOf(ctx).mayRead(q.Filter) {
 		return nil, errReserved(in.Topic)
 	}
-	c := curve{curveView: curveView{Field: in.Field, Fields: []string{}, Points: []curvePoint{}}, parts: in.Points, end: cmp.Or(q.To, time.Now())}
+	c := curve{Field: in.Field, Fields: []string{}, Points: []curvePoint{}, parts: in.Points, end: cmp.Or(q.To, time.Now())}
 	err = api.server.ReadMessageHistory(ctx, q, func(m *mqtt.HistoryMessage) bool {
 		c.Messages++
 		eachNumber(api.valueOf(m), "", func(field string, n float64) { c.add(m.At, field, n) })

@@ -45,7 +45,7 @@ func passwordEntryID(a *Account) string {
 
 func newAccountEntry(id string, a *Account, created time.Time, tenantID string) *storedKey {
 	return &storedKey{
-		Key:  apitypes.Key{ID: id, Name: a.Name, Tenant: a.Tenant, Scopes: []apitypes.Scope{}, Created: created.UTC()},
+		ID: id, Name: a.Name, Tenant: a.Tenant, Scopes: []apitypes.Scope{}, Created: created.UTC(),
 		Hash: strings.Repeat("0", 2*sha256.Size), TenantID: tenantID,
 	}
 }

@@ -408,7 +408,7 @@ func TestBrokerThatDoesNotStart(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			b := contender{broker: broker{Name: "b", Command: tt.command}}
+			b := contender{Name: "b", Command: tt.command}
 			res := measureOne(t.Context(), &b, &testCase{Config: loadgen.Config{Pattern: "p2p"}})
 			if !strings.Contains(res.Error, tt.says) {
 				t.Errorf("error %q, want %q", res.Error, tt.says)

@@ -28,7 +28,7 @@ type fleet struct {
 }
 
 func newFleet(devices, edges int, fail func(error)) *fleet {
-	f := &fleet{fail: fail, links: make([]*link, edges+1), clients: make([]client, backends+devices), traffic: traffic{began: time.Now(), inflight: make(map[flow]int)}}
+	f := &fleet{fail: fail, links: make([]*link, edges+1), clients: make([]client, backends+devices), began: time.Now(), inflight: make(map[flow]int)}
 	for i := range f.clients {
 		f.clients[i].number = i
 	}

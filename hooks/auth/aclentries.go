@@ -60,7 +60,7 @@ func (a *aclRule) entries() (all []ACLEntry, err error) {
 	if a.byAddress() {
 		return nil, errors.New("depends on the client's address")
 	}
-	e := ACLEntry{Right: Right{Access: a.access, Deny: !a.allow}, Anonymous: a.unnamed}
+	e := ACLEntry{Access: a.access, Deny: !a.allow, Anonymous: a.unnamed}
 	e.ClientID, e.Username = a.subject()
 	for _, p := range a.topics {
 		if p.syntax == 0 && hasPlaceholder(p.text) {
@@ -76,7 +76,7 @@ func (e *emqxRule) entries() (all []ACLEntry, err error) {
 	if len(e.unknown) > 0 {
 		return nil, errors.New("depends on " + strings.Join(e.unknown, " and "))
 	}
-	subjects, err := emqxSubjects(e.whoTerm, ACLEntry{Right: Right{Access: e.access, Deny: !e.allow}})
+	subjects, err := emqxSubjects(e.whoTerm, ACLEntry{Access: e.access, Deny: !e.allow})
 	if err != nil || e.all {
 		return subjects, err
 	}

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/hooks/auth/httpauth"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
@@ -241,7 +240,7 @@ func TestEMQXExpires(t *testing.T) {
 			fmt.Fprintf(w, `{"result": "allow", "is_superuser": true, "expire_at": %d}`, expires.Unix())
 		})
 		source, err := httpauth.New(httpauth.Options{
-			LoginURL: web.URL, EMQX: new(httpauth.EMQX), Transport: service, Options: directory.Options{Refresh: soon},
+			LoginURL: web.URL, EMQX: new(httpauth.EMQX), Transport: service, Refresh: soon,
 		})
 		must(t, err)
 		s := mqtttest.NewBareServer(t, nil, &configured{o: auth.Options{Sources: []auth.Source{source}}})
@@ -275,7 +274,7 @@ func TestBrokenServiceIsLoggedOnce(t *testing.T) {
 	var log logged
 	var broken atomic.Bool
 	broken.Store(true)
-	b, _ := emqxBroker(t, httpauth.Options{Options: directory.Options{Refresh: soon, Logger: slog.New(slog.NewTextHandler(&log, nil))}},
+	b, _ := emqxBroker(t, httpauth.Options{Refresh: soon, Logger: slog.New(slog.NewTextHandler(&log, nil))},
 		func(_ string, q map[string]string) (int, string) {
 			if broken.Load() || q["username"] == "odd" {
 				return 502, ""

@@ -72,7 +72,7 @@ func ruledDatabase(d *testdb.Server) ruled {
 			if d.Name != "postgresql" {
 				return sourceOf(t, d, directory.Options{Refresh: manyRefresh})
 			}
-			s, err := postgresql.New(postgresql.Options{URL: d.URL(), Connections: 2, Options: directory.Options{Refresh: manyRefresh}}) // there are many brokers
+			s, err := postgresql.New(postgresql.Options{URL: d.URL(), Connections: 2, Refresh: manyRefresh}) // there are many brokers
 			must(t, err)
 			return s
 		},
@@ -101,7 +101,7 @@ func ruledService(t *testing.T) ruled {
 	return ruled{
 		name: "http", give: answer(`{"http/#":3}`),
 		open: func(t *testing.T) auth.Source {
-			s, err := httpauth.New(httpauth.Options{LoginURL: web.URL, RightsURL: web.URL, Form: true, Options: directory.Options{Refresh: manyRefresh}})
+			s, err := httpauth.New(httpauth.Options{LoginURL: web.URL, RightsURL: web.URL, Form: true, Refresh: manyRefresh})
 			must(t, err)
 			return s
 		},

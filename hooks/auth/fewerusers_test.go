@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/hooks/auth/httpauth"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/mqtt"
@@ -87,7 +86,7 @@ func knowingService(t *testing.T) ruled {
 	return ruled{
 		name: "http", give: answer("1"),
 		open: func(t *testing.T) auth.Source {
-			s, err := httpauth.New(httpauth.Options{LoginURL: web.URL, Form: true, Options: directory.Options{Refresh: manyRefresh}})
+			s, err := httpauth.New(httpauth.Options{LoginURL: web.URL, Form: true, Refresh: manyRefresh})
 			must(t, err)
 			return s
 		},

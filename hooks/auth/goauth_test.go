@@ -134,7 +134,7 @@ func TestGoAuthWildcards(t *testing.T) {
 func TestGoAuthPartialSubscriptions(t *testing.T) {
 	t.Parallel()
 	service := newGoAuthService(t, "json", map[string]int{"a/1": 5})
-	source := service.source(t, httpauth.Options{GoAuth: &httpauth.GoAuth{Answer: "json"}, Options: directory.Options{Refresh: soon}})
+	source := service.source(t, httpauth.Options{GoAuth: &httpauth.GoAuth{Answer: "json"}, Refresh: soon})
 	b, _ := startBroker(t, &auth.Options{Sources: []auth.Source{source}, PartialSubscriptions: true})
 	c := b.dial(t, "", user("c", "ann", goAuthPassword))
 	wantCode(t, "#", c.Subscribe("#", 0), packets.CodeSuccess)
@@ -151,7 +151,7 @@ func TestGoAuthPartialSubscriptions(t *testing.T) {
 func TestGoAuthChanges(t *testing.T) {
 	t.Parallel()
 	service := newGoAuthService(t, "status", map[string]int{"up": 2, "down": 5, "keep": 5, "new": 2})
-	source := service.source(t, httpauth.Options{GoAuth: &httpauth.GoAuth{Answer: "status"}, Options: directory.Options{Refresh: 10 * soon}})
+	source := service.source(t, httpauth.Options{GoAuth: &httpauth.GoAuth{Answer: "status"}, Refresh: 10 * soon})
 	b, _ := startBroker(t, &auth.Options{Sources: []auth.Source{source}})
 	pk := user("c", "ann", goAuthPassword)
 	pk.CleanStart = false
@@ -206,7 +206,7 @@ func delivers(b *broker, c *mqtttest.Client, topic string) bool {
 func TestGoAuthRemembers(t *testing.T) {
 	t.Parallel()
 	service := newGoAuthService(t, "status", map[string]int{"up": 2})
-	source := service.source(t, httpauth.Options{GoAuth: &httpauth.GoAuth{Answer: "status"}, Options: directory.Options{Refresh: time.Hour}})
+	source := service.source(t, httpauth.Options{GoAuth: &httpauth.GoAuth{Answer: "status"}, Refresh: time.Hour})
 	b, hook := startBroker(t, &auth.Options{Sources: []auth.Source{source}})
 	c := b.dial(t, "", user("c", "ann", goAuthPassword))
 	for range 10 {

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/auth"
-	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/hooks/auth/mysql"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/packets"
@@ -29,7 +28,7 @@ func TestMySQLComparesNamesExactly(t *testing.T) {
 		{query + "name IN (${username})", []string{"bob", "BOB"}, nil},
 		{query + "name = ${username} COLLATE utf8mb4_general_ci", []string{"bob", "BOB"}, nil},
 	} {
-		source, err := mysql.New(mysql.Options{URL: d.URL(), Users: tt.query, Rights: "none", Options: directory.Options{Format: passwd.Format{Hash: "plain"}}})
+		source, err := mysql.New(mysql.Options{URL: d.URL(), Users: tt.query, Rights: "none", Format: passwd.Format{Hash: "plain"}})
 		must(t, err)
 		b, _ := startBroker(t, &auth.Options{Sources: []auth.Source{source}})
 		for want, names := range map[packets.Code][]string{packets.CodeSuccess: tt.accepted, packets.ErrBadUsernameOrPassword: tt.refused} {

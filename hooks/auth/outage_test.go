@@ -90,7 +90,7 @@ func TestDatabaseSlow(t *testing.T) {
 	d := databases[0]
 	d.Use(t)
 	source, err := postgresql.New(postgresql.Options{
-		URL: d.URL(), Connections: 1, Options: directory.Options{Timeout: 100 * time.Millisecond},
+		URL: d.URL(), Connections: 1, Timeout: 100 * time.Millisecond,
 		Users: "SELECT 'x' AS password, pg_sleep(60)::text || ${username} AS salt",
 	})
 	must(t, err)

@@ -200,11 +200,11 @@ func parseRemoteRule(s string) (remoteRule, bool) {
 
 // cutPort splits "host:port" at the last colon.
 func cutPort(s string) (host, port string, ok bool) {
-	i := strings.LastIndexByte(s, ':')
-	if i < 0 {
+	before, after, ok := strings.CutLast(s, ":")
+	if !ok {
 		return s, "", false
 	}
-	return s[:i], s[i+1:], true
+	return before, after, true
 }
 
 func wholeAddr(addr netip.Addr) netip.Prefix {

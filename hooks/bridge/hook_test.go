@@ -514,7 +514,7 @@ func (x *fullBroker) Close(ctx context.Context) error {
 // What another broker has is finished before a reload, or else it would come twice.
 func TestChangeWaitsForFullBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		from, to := &fullBroker{otherBroker{target: target{away: true}}}, &target{}
+		from, to := &fullBroker{otherBroker{away: true}}, &target{}
 		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: from})
 		dial(t, mqtttest.NewServer(t, b), "device").Publish("t", "x", 2, false)
 		synctest.Wait()

@@ -236,7 +236,7 @@ func TestLoopDetection(t *testing.T) {
 func TestMatchedMessagesAreQueuedForTheTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := bridgetest.NewDisk()
-		o := rules.HookOptions{Name: "hot", Filters: []string{"a/#"}, Options: rules.Options{When: "payload > 30", Value: "payload * 2"}, Target: &held{}}
+		o := rules.HookOptions{Name: "hot", Filters: []string{"a/#"}, When: "payload > 30", Value: "payload * 2", Target: &held{}}
 		s := mqtttest.NewServerWith(t, d.Options(t), mustHook(t, o))
 		c := mqtttest.Dial(t, s, mqtttest.Connect("device"))
 		for i := range 5 {
@@ -344,7 +344,7 @@ func TestSilenceAfterChange(t *testing.T) {
 func TestRecentIsSmall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		h := mustHook(t, rules.HookOptions{Name: "r", Filters: []string{"a"}, Options: rules.Options{Value: "repeat(payload, 9)"}, Target: &taking{}})
+		h := mustHook(t, rules.HookOptions{Name: "r", Filters: []string{"a"}, Value: "repeat(payload, 9)", Target: &taking{}})
 		s := mqtttest.NewServerWith(t, nil, h)
 		for _, length := range []int{100_000, 10_000, 10} {
 			if err := s.Publish("a", bytes.Repeat([]byte("x"), length), false, 0); err != nil {

@@ -169,7 +169,7 @@ func TestLatestForgetsAnExpiredRetainedMessage(t *testing.T) {
 			if retainedFirst {
 				retain()
 			}
-			o := rules.HookOptions{Name: "r", Filters: []string{"in"}, Options: rules.Options{Value: `latest("override") ?? "none"`}, Target: to}
+			o := rules.HookOptions{Name: "r", Filters: []string{"in"}, Value: `latest("override") ?? "none"`, Target: to}
 			if err := s.AddHook(mustHook(t, o), nil); err != nil {
 				t.Fatal(err)
 			}
@@ -225,7 +225,7 @@ func TestSilenceAfterALargeMessage(t *testing.T) {
 
 func TestStateCountsAgainstTheMemoryBudget(t *testing.T) {
 	t.Parallel()
-	for _, o := range []rules.HookOptions{{Silence: time.Hour}, {Window: time.Hour}, {Options: rules.Options{When: `latest(topic) == 0`}}} {
+	for _, o := range []rules.HookOptions{{Silence: time.Hour}, {Window: time.Hour}, {When: `latest(topic) == 0`}} {
 		bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
 			const budget = 1 << 20
 			if options == nil {

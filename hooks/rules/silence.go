@@ -58,7 +58,7 @@ func newSilence(o *HookOptions, r *Rule) *silence {
 		if !strings.ContainsAny(filter, "+#") && !s.named[filter] {
 			s.named[filter] = true
 			k := s.topics.add(filter, "")
-			k.changed, k.silent = true, &lastMessage{Message: bridge.Message{Event: bridge.Published, At: time.Now(), Topic: filter}, never: true, condition: s.condition}
+			k.changed, k.silent = true, &lastMessage{Event: bridge.Published, At: time.Now(), Topic: filter, never: true, condition: s.condition}
 		}
 	}
 	return s

@@ -202,7 +202,7 @@ func newHeld(constants []any) (func() callState, error) {
 	if !ok || len(constants) != 1 {
 		return nil, errLasts
 	}
-	return func() callState { return &held{lasts: lasts{atLeast: d}} }, nil
+	return func() callState { return &held{atLeast: d} }, nil
 }
 
 func (h *held) observe(s observation) (any, error) {

@@ -161,7 +161,7 @@ func TestStateEndsWithItsTenant(t *testing.T) {
 
 func TestStateOfEarlierReleaseIsKept(t *testing.T) {
 	for _, per := range []string{"", "topic[0]", "topic[2]"} {
-		withTenantRule(t, rules.HookOptions{Options: rules.Options{Value: "previous(payload, 0)", Per: per}}, func(b *tenantBroker) {
+		withTenantRule(t, rules.HookOptions{Value: "previous(payload, 0)", Per: per}, func(b *tenantBroker) {
 			b.send("a", "in/x", "1")
 			b.restartWithoutRule()
 			b.dropTenantIDs()
@@ -175,7 +175,7 @@ func TestStateOfEarlierReleaseIsKept(t *testing.T) {
 }
 
 func TestTotalOfAllTenants(t *testing.T) {
-	withTenantRule(t, rules.HookOptions{Options: rules.Options{Value: "window.sum(payload)", Per: `"all"`}, Window: time.Minute}, func(b *tenantBroker) {
+	withTenantRule(t, rules.HookOptions{Value: "window.sum(payload)", Per: `"all"`, Window: time.Minute}, func(b *tenantBroker) {
 		b.send("a", "in/x", "1")
 		b.send("b", "in/x", "2")
 		b.replace("a")
@@ -204,7 +204,7 @@ func TestLargestTenantIsRefusedKeysFirst(t *testing.T) {
 }
 
 func TestNewTenantDoesNotGetEarlierMessages(t *testing.T) {
-	withTenantRule(t, rules.HookOptions{Options: rules.Options{When: "changed(payload)"}}, func(b *tenantBroker) {
+	withTenantRule(t, rules.HookOptions{When: "changed(payload)"}, func(b *tenantBroker) {
 		b.hook.Pause()
 		b.send("a", "in/x", "secret")
 		b.send("b", "in/x", "stays")
@@ -260,7 +260,7 @@ func TestSilenceAfterItsConditionSelectsAnotherTenant(t *testing.T) {
 		{`payload > 0 && topic[0] == "b"`, "payload + 1", ""},
 		{`changed(payload) && topic[0] == "b"`, "", ""},
 	} {
-		rule := rules.HookOptions{Silence: time.Minute, Options: rules.Options{When: `topic[0] == "a"`, Value: tt.value}}
+		rule := rules.HookOptions{Silence: time.Minute, When: `topic[0] == "a"`, Value: tt.value}
 		for _, restarts := range []bool{false, true} {
 			withTenantRule(t, rule, func(b *tenantBroker) {
 				b.send("a", "in/x", "1")
@@ -309,8 +309,8 @@ func TestReceiptsOfAnOperatorsSubscriber(t *testing.T) {
 					sources := &rules.Sources{Tenants: b.Tenants()}
 					b.check(b.AddHook(mustHook(t, rules.HookOptions{
 						Name: "receipts", Filters: []string{"+/cmd"}, Events: []string{"acknowledged"}, PerTenant: true,
-						Options: rules.Options{Value: `string(payload) + " by:" + receiver`, Sources: sources},
-						Target:  mustPublisher(t, rules.PublisherOptions{Rule: "receipts", Topic: "${topic[0]}/out", Within: []string{"+/out"}, Origin: rules.Origin{Sources: sources}}),
+						Value: `string(payload) + " by:" + receiver`, Sources: sources,
+						Target: mustPublisher(t, rules.PublisherOptions{Rule: "receipts", Topic: "${topic[0]}/out", Within: []string{"+/out"}, Origin: rules.Origin{Sources: sources}}),
 					}), nil))
 				}
 				addRule()

@@ -51,7 +51,7 @@ func (w *windowed) send(topic string, n int, at time.Time) {
 
 func newWindowed(t *testing.T, value string, panes int) *windowed {
 	w := &windowed{t: t, book: mqtt.New(nil).Notebook(notebook)}
-	w.o = HookOptions{Options: Options{Value: value}, Window: time.Duration(panes) * time.Minute, Every: time.Minute}
+	w.o = HookOptions{Value: value, Window: time.Duration(panes) * time.Minute, Every: time.Minute}
 	w.restart()
 	return w
 }

@@ -27,8 +27,9 @@ func fillAll(t *testing.T, store mqtt.Store) {
 	commit(t, store, func(tx mqtt.StoreTx) {
 		for n := range uint64(3) {
 			tx.PutSession(&mqtt.StoredSession{Session: n + 1, ClientID: fmt.Sprint("c", n+1)})
-			sub := mqtt.StoredSubscription{}
-			sub.Filter = "f"
+			sub := mqtt.StoredSubscription{
+				Filter: "f",
+			}
 			tx.PutSubscription(n+1, &sub)
 			tx.PutReceived(n+1, 1)
 			tx.Retain(&mqtt.StoredBody{Topic: fmt.Sprint("r", n+1), Payload: []byte("p")})

@@ -196,8 +196,9 @@ func TestPurgeRange(t *testing.T) {
 				tx.Enqueue(body(1), []mqtt.StoredReference{{Session: 1, Place: n + 1}})
 			}
 			for session := range uint64(100) {
-				sub := mqtt.StoredSubscription{}
-				sub.Filter = "f"
+				sub := mqtt.StoredSubscription{
+					Filter: "f",
+				}
 				tx.PutSubscription(session+1, &sub)
 				tx.PutReceived(session+1, 7)
 				tx.Enqueue(body(2), []mqtt.StoredReference{{Session: session + 1, Place: 9999}})

@@ -153,7 +153,7 @@ type pausable struct {
 }
 
 func (p *pausable) options(timing edge.Timing) edgetest.Options {
-	return edgetest.Options{UplinkOptions: edge.UplinkOptions{Timing: timing}, Wrap: func(c net.Conn) net.Conn { p.Conn = c; return p }}
+	return edgetest.Options{Timing: timing, Wrap: func(c net.Conn) net.Conn { p.Conn = c; return p }}
 }
 
 func (p *pausable) pause() (resume func()) {
@@ -288,7 +288,7 @@ func TestPanicEndsOnlyItsClient(t *testing.T) {
 // Idle streams are trimmed, and work afterward. A lone message is not delayed.
 func TestQuietLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := linked(t, edgetest.Options{UplinkOptions: edge.UplinkOptions{Timing: edge.DefaultTiming}})
+		s, _ := linked(t, edgetest.Options{Timing: edge.DefaultTiming})
 		sub, pub := dial(t, s, "sub"), dial(t, s, "pub")
 		sub.Subscribe("t", 0)
 		for range 3 {

@@ -116,7 +116,7 @@ type indexedHistory struct {
 }
 
 func newIndexedHistory(size int) *indexedHistory {
-	return &indexedHistory{history: history{size: size}, seed: maphash.MakeSeed(), current: map[uint64]uint32{}, previous: map[uint64]uint32{}}
+	return &indexedHistory{size: size, seed: maphash.MakeSeed(), current: map[uint64]uint32{}, previous: map[uint64]uint32{}}
 }
 
 // add returns the offset of a block, and whether it was already there.

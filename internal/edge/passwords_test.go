@@ -9,7 +9,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/auth/guard"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/edge"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/test/edgetest"
 )
@@ -45,7 +44,7 @@ func TestPasswordsAreHashedAtTheEdge(t *testing.T) {
 			hashed.Add(1)
 			return stored.Matches(password), nil
 		}
-		s, _ := linked(t, edgetest.Options{UplinkOptions: edge.UplinkOptions{MatchPassword: match}}, g)
+		s, _ := linked(t, edgetest.Options{MatchPassword: match}, g)
 		logins := []struct {
 			user, password string
 			ok             bool

@@ -18,7 +18,7 @@ func TestPingrespOnASlowLink(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
 			if throughEdge {
-				relink(t, s, edgetest.Options{UplinkOptions: edge.UplinkOptions{Timing: edge.DefaultTiming}})
+				relink(t, s, edgetest.Options{Timing: edge.DefaultTiming})
 			}
 			c, payload := dial(t, s, "c"), make([]byte, 10_000)
 			c.Subscribe("t", 0)

@@ -48,7 +48,7 @@ func TestSockets(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(pollers.Close)
-			s, link := linked(t, edgetest.Options{UplinkOptions: edge.UplinkOptions{Pollers: pollers}}, &mqtt.HookFuncs{OnConnect: func(c *mqtt.Client) packets.Code {
+			s, link := linked(t, edgetest.Options{Pollers: pollers}, &mqtt.HookFuncs{OnConnect: func(c *mqtt.Client) packets.Code {
 				var names []string
 				if cert := conninfo.Certificate(c.Conn()); cert != nil {
 					names = cert.DNSNames

@@ -39,7 +39,7 @@ func expectDelayedWill(t *testing.T, sub *mqtttest.Client) {
 
 func TestLoadBalancerClosesAClientOfALeavingNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := linked(t, edgetest.Options{UplinkOptions: edge.UplinkOptions{Leaving: func() bool { return true }}})
+		s, _ := linked(t, edgetest.Options{Leaving: func() bool { return true }})
 		c := dialWithWill(t, s, "c")
 		sub := watchWills(t, s)
 		c.Close()

@@ -146,7 +146,7 @@ func appendTemplateDefinitions(all [][]byte, b []byte, depth int) ([][]byte, err
 		case 2:
 			all, err = appendMetricDefinition(all, f.bytes, depth)
 		case 3:
-			d := definition{itemKey: itemKey{kind: kindParameter}}
+			d := definition{kind: kindParameter}
 			d.name, d.datatype, _, err = readParameter(f.bytes)
 			all = appendDefinition(all, &d, nil)
 		}

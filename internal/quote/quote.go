@@ -16,8 +16,8 @@ func Omit(text string) string {
 		return text
 	}
 	after := ""
-	if i := strings.LastIndex(quoted, closing); i >= 0 {
-		after = quoted[i+len(closing):]
+	if _, rest, ok := strings.CutLast(quoted, closing); ok {
+		after = rest
 	}
 	return before + Mark("...") + after
 }

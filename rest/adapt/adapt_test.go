@@ -147,7 +147,7 @@ func TestRules(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		hot := must(rules.NewHook(rules.HookOptions{
-			Name: "hot", Filters: []string{"t/#"}, Options: rules.Options{When: "payload.temp > 30"},
+			Name: "hot", Filters: []string{"t/#"}, When: "payload.temp > 30",
 			Target: bridge.Deliver(func(context.Context, *bridge.Message) error { return nil }),
 		}))
 		s := mqtttest.NewServer(t, hot)

@@ -35,7 +35,7 @@ func TestCommandsThroughPowerCuts(t *testing.T) {
 			return nil, err
 		}
 		rule, err := rules.NewHook(rules.HookOptions{
-			Name: "r", Filters: []string{"cmd/#"}, Events: []string{"acknowledged", "dropped"}, Options: rules.Options{Value: receiptValue}, Target: target,
+			Name: "r", Filters: []string{"cmd/#"}, Events: []string{"acknowledged", "dropped"}, Value: receiptValue, Target: target,
 		})
 		if err != nil {
 			return nil, err
@@ -96,7 +96,7 @@ func runCommands(t *testing.T, kills int, start func(context.Context) (func(cont
 ) *commandRun {
 	t.Helper()
 	r := &commandRun{
-		groupRun: groupRun{changed: make(chan struct{}, 1)}, connects: map[string]int{}, subscribed: map[string]bool{}, latest: map[string]string{},
+		changed: make(chan struct{}, 1), connects: map[string]int{}, subscribed: map[string]bool{}, latest: map[string]string{},
 		pending: map[string]bool{}, arrived: map[string]bool{}, acked: map[string]bool{}, outcomes: map[string][]string{},
 	}
 	ctx, cancel := context.WithCancel(runContext(t, kills))

@@ -73,10 +73,11 @@ func (s *liveSite) launch(program string) {
 	t.Cleanup(s.wg.Wait)
 	for i, role := range s.roles() {
 		home := filepath.Join(dir, strconv.Itoa(i))
-		n := &liveNode{admin: testport.Address(t), Process: Process{
+		n := &liveNode{
+			admin:   testport.Address(t),
 			Program: program, Dir: filepath.Join(home, "data"), Address: testport.Address(t), Args: []string{"-c", home + ".yaml"},
 			Env: []string{"GOGC=", slowness.IgnoreVariable + "=", "HOOK_URL=" + map[bool]string{true: service.URL}[s.custom]},
-		}}
+		}
 		n.onLog = func(message string) {
 			if message == "this node is the cluster leader" {
 				s.leader.Store(int32(i))

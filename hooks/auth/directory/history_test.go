@@ -102,9 +102,9 @@ func newHistory(t *testing.T, seed uint64, kind string) *history {
 	h := &history{t: t, random: rand.New(rand.NewPCG(seed, 1)), disk: disk{memory.New()}}
 	mine := auth.Rights{Filters: auth.Filters{"a/#": auth.ReadWrite}}
 	if kind == "database" {
-		h.service = &moody{table: table{users: map[string]User{"dev": {Rights: mine}, "boss": {}}}}
+		h.service = &moody{users: map[string]User{"dev": {Rights: mine}, "boss": {}}}
 	} else {
-		h.service = &moodyDecider{moody{table: table{users: map[string]User{"dev": {}, "boss": {}}}}}
+		h.service = &moodyDecider{moody{users: map[string]User{"dev": {}, "boss": {}}}}
 	}
 	h.boss = &party{h: h, id: "boss", user: "boss"}
 	for i, filters := range [][]string{{"a/+"}, {"a/#", "#"}, {"$share/g/a/+"}, {"$share/g/a/+"}} {

@@ -216,7 +216,7 @@ func TestUnchangedUsersAreNotReadAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				users := &counted{table: table{users: map[string]User{"ann": {Password: "x"}}}}
+				users := &counted{users: map[string]User{"ann": {Password: "x"}}}
 				s := serve(t, open(t, users, Options{}))
 				<-time.After(time.Second)
 				dial(t, s, "c", "ann", "x")

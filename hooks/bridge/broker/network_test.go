@@ -255,7 +255,7 @@ type site struct {
 
 // newSite starts a site whose network is down.
 func newSite(t *testing.T, route func(string) (net.Conn, error), o broker.Options) *site {
-	s := &site{node: newNode(t), network: network{route: route, down: true}}
+	s := &site{node: newNode(t), route: route, down: true}
 	o.ClientID, o.DialQUIC, o.NoState = cmp.Or(o.ClientID, "site"), s.network.dial, true
 	o.KeepAlive, o.Timeout, o.RestartBase, o.RestartCap = 10*time.Second, 10*time.Second, 200*time.Millisecond, cmp.Or(o.RestartCap, 200*time.Millisecond)
 	if o.URLs == nil {

@@ -50,7 +50,7 @@ func (s *site) addReceipts() {
 		must(s.t, err)
 		rule, err := rules.NewHook(rules.HookOptions{
 			Name: "receipts", Filters: []string{"out/#"}, Events: []string{"acknowledged", "dropped"}, Target: target,
-			Options: rules.Options{Value: `receiver + ":" + reason`},
+			Value: `receiver + ":" + reason`,
 		})
 		must(s.t, err)
 		return []any{rule}

@@ -64,7 +64,7 @@ func (t *Target) readBack(ctx context.Context, c *conn) {
 		out, remote := find(t.out, topic)
 		if in, _ := find(t.in, remote); out != nil && in == nil { // otherwise the answer would be delivered locally
 			reading[remote] = topic
-			exact = append(exact, subscription{mapping: mapping{filter: remote}, retainHandling: replayAlways, temporary: true})
+			exact = append(exact, subscription{filter: remote, retainHandling: replayAlways, temporary: true})
 		}
 	}
 	if len(exact) == 0 {

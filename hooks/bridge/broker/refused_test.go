@@ -45,7 +45,7 @@ func TestGoodMessagesPassRefusedOnes(t *testing.T) {
 			if !tells {
 				spoil[2] = spoil[0]
 			}
-			arrivals := bridgetest.Arrivals{Load: bridgetest.Load{Devices: 4, Messages: 250}}
+			arrivals := bridgetest.Arrivals{Devices: 4, Messages: 250}
 			refused := arrivals.AmongRefused(t, target, "", spoil...)
 			if !strings.Contains(refused[0].Reason, "disconnects when it receives") || tells && !strings.Contains(refused[2].Reason, "too large") {
 				t.Errorf("the reasons are %q and %q", refused[0].Reason, refused[2].Reason)

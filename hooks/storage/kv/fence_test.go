@@ -40,10 +40,10 @@ func TestCommitterLostStore(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				opens, applied, closes := 0, 0, 0
 				var state error
-				store := watchful{lost: make(chan error, 1), disk: disk{Store: memory.New(), closes: &closes, apply: func(*kv.Batch, bool) error {
+				store := watchful{lost: make(chan error, 1), Store: memory.New(), closes: &closes, apply: func(*kv.Batch, bool) error {
 					applied++
 					return test.apply
-				}}}
+				}}
 				c := start(t, func() (kv.KV, error) {
 					opens++
 					if opens > 1 && test.open != nil {

@@ -112,8 +112,10 @@ func testSessions(t *testing.T, store mqtt.Store) {
 }
 
 func subscription(session uint64, filter string, set func(*mqtt.StoredSubscription)) mqtt.StoredSubscription {
-	s := mqtt.StoredSubscription{Session: session, ClientID: fmt.Sprint("c", session)}
-	s.Filter = filter
+	s := mqtt.StoredSubscription{
+		Session: session, ClientID: fmt.Sprint("c", session),
+		Filter: filter,
+	}
 	if set != nil {
 		set(&s)
 	}

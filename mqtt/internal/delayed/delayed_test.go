@@ -66,7 +66,9 @@ func (h *fakeHost) scheduler() *Scheduler {
 	return New(Config{
 		Host: h, Bucket: h, Durable: true, Clock: clock.New(nil), Log: slog.New(slog.DiscardHandler),
 		AllowWarning: func() bool { return true }, ErrClosed: context.Canceled,
-		Limits: func() Limits { return Limits{MemoryBudget: 1 << 30, Messages: 10, Bytes: 1 << 20, MessagesPerPublisher: 4} },
+		Limits: func() Limits {
+			return Limits{MemoryBudget: 1 << 30, Messages: 10, Bytes: 1 << 20, MessagesPerPublisher: 4}
+		},
 	})
 }
 

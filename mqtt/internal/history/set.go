@@ -296,7 +296,7 @@ func (hs *Set) Infos() (list []Info) {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	for i, h := range hs.all {
-		info := Info{Config: Config{Name: h.Name}, Appended: h.appended}
+		info := Info{Name: h.Name, Appended: h.appended}
 		if i < len(hs.configured()) {
 			info.Config = *h.config.Load()
 			info.Filters = slices.Clone(info.Filters)

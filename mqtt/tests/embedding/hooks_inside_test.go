@@ -79,7 +79,7 @@ func everyHook(exhausted bool, act func(event string, cl *mqtt.Client)) []any {
 		}),
 		testkit.FnSubs(func() ([]mqtt.StoredSubscription, error) {
 			act("StoredSubscriptions", nil)
-			return []mqtt.StoredSubscription{{ClientID: "full", Subscription: packets.Subscription{Filter: "full", QoS: 2}}}, nil
+			return []mqtt.StoredSubscription{{ClientID: "full", Filter: "full", QoS: 2}}, nil
 		}),
 		testkit.FnInflight(func() ([]mqtt.StoredMessage, error) {
 			act("StoredInflightMessages", nil)

@@ -17,7 +17,7 @@ import (
 )
 
 func storedSub(id, filter string, qos byte) mqtt.StoredSubscription {
-	return mqtt.StoredSubscription{ClientID: id, Subscription: packets.Subscription{Filter: filter, QoS: qos}}
+	return mqtt.StoredSubscription{ClientID: id, Filter: filter, QoS: qos}
 }
 
 func TestRestoredSubscriptions(t *testing.T) {

@@ -337,7 +337,7 @@ func (sc tenantScenario) addRule(filter, topic string) {
 	if err != nil {
 		sc.T.Fatal(err)
 	}
-	hook, err := rules.NewHook(rules.HookOptions{Name: "r", Filters: []string{filter}, Options: rules.Options{Sources: sources}, Target: target})
+	hook, err := rules.NewHook(rules.HookOptions{Name: "r", Filters: []string{filter}, Sources: sources, Target: target})
 	if err == nil {
 		err = sc.AddHook(hook, nil)
 	}

@@ -65,7 +65,7 @@ func TestTheNewerOfTwoSessionsSurvives(t *testing.T) {
 			tx.PutSession(&mqtt.StoredSession{
 				Session: uint64(number) + 1, ClientID: "c", Version: packets.V5, SessionExpiryInterval: 3600, DisconnectedAt: time.Now(),
 			})
-			tx.PutSubscription(uint64(number)+1, &mqtt.StoredSubscription{Subscription: packets.Subscription{Filter: filter, QoS: 1}, ClientID: "c"})
+			tx.PutSubscription(uint64(number)+1, &mqtt.StoredSubscription{Filter: filter, QoS: 1, ClientID: "c"})
 		}
 		done := make(chan error, 1)
 		tx.Commit(mqtt.StoreSynced, func(err error) { done <- err })

@@ -145,7 +145,7 @@ func TestMillionWaitingCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 		rule, err := rules.NewHook(rules.HookOptions{
-			Name: "r", Filters: []string{"cmd/#"}, Events: []string{"dropped"}, Options: rules.Options{Value: `reason + " " + topic`}, Target: target,
+			Name: "r", Filters: []string{"cmd/#"}, Events: []string{"dropped"}, Value: `reason + " " + topic`, Target: target,
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -45,7 +45,7 @@ func memberScenario(t *testing.T, o *mqtt.Options) *testkit.Scenario {
 		}
 		for number, id := range map[uint64]string{b: queueOfB, c: queueOfC} {
 			tx.PutSession(&mqtt.StoredSession{Session: number, ClientID: id, Version: packets.V5, SessionExpiryInterval: math.MaxUint32})
-			tx.PutSubscription(number, &mqtt.StoredSubscription{SubscriptionID: 2, Subscription: packets.Subscription{Filter: "$share/g/jobs", QoS: 2}})
+			tx.PutSubscription(number, &mqtt.StoredSubscription{SubscriptionID: 2, Filter: "$share/g/jobs", QoS: 2})
 			tx.PutReceived(number, 7)
 		}
 		transfer(b, `{"echo":1}`+"\n")
@@ -203,8 +203,8 @@ func TestReplayThatAMemberHadNotBegun(t *testing.T) {
 		sc.Keep("s/1", "old", "last")
 		sc.EditStore(func(tx mqtt.NoteTx, session uint64) {
 			tx.PutSubscription(session, &mqtt.StoredSubscription{
-				Subscription: packets.Subscription{Filter: "s/#", QoS: 1},
-				Replay:       mqtt.StoredReplay{Asked: true, Running: true, Last: 1, LastUntil: -1},
+				Filter: "s/#", QoS: 1,
+				Replay: mqtt.StoredReplay{Asked: true, Running: true, Last: 1, LastUntil: -1},
 			})
 		})
 		sc.StartServer()

@@ -47,8 +47,9 @@ func fillStore(ts *testscript.TestScript, neg bool, args []string) {
 		tx := store.Begin()
 		session := uint64(i + 1)
 		tx.PutSession(&mqtt.StoredSession{Session: session, ClientID: fmt.Sprint("client-", i)})
-		sub := mqtt.StoredSubscription{}
-		sub.Filter = "a/#"
+		sub := mqtt.StoredSubscription{
+			Filter: "a/#",
+		}
 		tx.PutSubscription(session, &sub)
 		for n := range messages {
 			body := &mqtt.StoredBody{Topic: fmt.Sprint("topic/", i, "/", n), Payload: fmt.Appendf(nil, "%0300d", n)}

@@ -41,10 +41,11 @@ func brokerWithSavedChanges(t *testing.T, contents []string) (path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "linnet.yaml")
 	written := []byte(contents[0])
-	h := ConfigHistory{Path: path, Digest: Digest(written), savedChanges: savedChanges{
+	h := ConfigHistory{
+		Path: path, Digest: Digest(written),
 		Stamp: stampNumber(written), Written: written,
 		Saved: config.StoredChanges{{Key: "limits.maximum_clients"}, {Key: string(config.AccountList), Name: "leaver"}, {Key: config.GeneralPasswordFile}},
-	}}
+	}
 	for _, content := range contents[1:] {
 		h.Earlier = append(h.Earlier, []byte(content))
 	}
@@ -156,7 +157,7 @@ func TestMayHaveRememberKey(t *testing.T) {
 		"# remember_key: a comment":                       false,
 		"# no remember_key\nmembers: {name: a}":           false,
 	} {
-		h := ConfigHistory{savedChanges: savedChanges{Earlier: [][]byte{[]byte(earlier)}}}
+		h := ConfigHistory{Earlier: [][]byte{[]byte(earlier)}}
 		if got := h.MayHaveRememberKey(); got != want {
 			t.Errorf("%s: got %t", earlier, got)
 		}

@@ -18,10 +18,11 @@ const (
 
 // managedPart is a password file after four changes under release 0.8.
 func managedPart() Part {
-	return Part{Digest: Digest([]byte(writtenUsers)), Content: []byte(writtenUsers), managedUsers: managedUsers{
+	return Part{
+		Digest: Digest([]byte(writtenUsers)), Content: []byte(writtenUsers),
 		Managed: true, Deployed: Digest([]byte(deployedUsers)), ByHand: map[string]bool{"hand": true},
 		Shadowed: map[string]string{"changed": lineSum("changed:1\n"), "deleted": lineSum("deleted:1\n"), "added": lineSum(""), "hand": lineSum("")},
-	}}
+	}
 }
 
 func TestMoveUsers(t *testing.T) {

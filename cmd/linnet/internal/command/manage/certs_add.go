@@ -67,7 +67,7 @@ type deviceUsers struct {
 }
 
 func newAddCertificate(std cli.Streams) *cobra.Command {
-	a := &addCertificate{deviceUsers: deviceUsers{std: std}}
+	a := &addCertificate{std: std}
 	cmd := apiCommand("add NAME", "Give a device a certificate from the broker's CA",
 		"Issue a certificate with which a device logs in as the user NAME, and write NAME.pem,\n"+
 			"NAME.key and ca.pem. The private key is generated here, and is not sent to the broker.\n"+

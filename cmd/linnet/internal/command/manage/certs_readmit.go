@@ -53,7 +53,7 @@ type readmission struct {
 }
 
 func newReadmit(std cli.Streams) *cobra.Command {
-	r := &readmission{deviceUsers: deviceUsers{std: std, mayExist: true}}
+	r := &readmission{std: std, mayExist: true}
 	cmd := apiCommand("readmit [NAME...]", "Let refused devices back in with the certificates that they have",
 		"Readmit certificates that \"linnet certs refused\" lists. The command shows them, and\n"+
 			"asks first. Missing users are added, with the flags of \"linnet users add\"; existing\n"+

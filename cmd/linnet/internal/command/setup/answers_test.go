@@ -25,7 +25,7 @@ func TestUserDatabaseIsRecommended(t *testing.T) {
 		{"user-database", "\n\n\n\n", false},
 		{"cert key host plain user", "", false},
 	} {
-		s := &setup{std: cli.Streams{Err: io.Discard}, answers: answers{dir: t.TempDir()}}
+		s := &setup{std: cli.Streams{Err: io.Discard}, dir: t.TempDir()}
 		err := s.questions(bufio.NewReader(strings.NewReader(tt.input)), func(flag string) bool { return slices.Contains(strings.Fields(tt.flags), flag) })
 		if err != nil || s.userDatabase != tt.want {
 			t.Errorf("%+v: got %t, %v", tt, s.userDatabase, err)
@@ -34,7 +34,7 @@ func TestUserDatabaseIsRecommended(t *testing.T) {
 }
 
 func TestSeveralHosts(t *testing.T) {
-	s := &setup{std: cli.Streams{Out: io.Discard, Err: io.Discard}, answers: answers{dir: t.TempDir(), host: "b.example,a.example, 192.0.2.1", restrictCA: true}}
+	s := &setup{std: cli.Streams{Out: io.Discard, Err: io.Discard}, dir: t.TempDir(), host: "b.example,a.example, 192.0.2.1", restrictCA: true}
 	if err := errors.Join(s.ask(nil), s.makeCertificate()); err != nil || s.host != "b.example" {
 		t.Fatalf("the host is %q: %v", s.host, err)
 	}

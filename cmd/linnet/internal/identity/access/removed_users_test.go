@@ -244,7 +244,7 @@ func TestSessionsEndWithTheirUser(t *testing.T) {
 	}
 	for _, seed := range need.Seeds(t, 5, 30, 1000) {
 		synctest.Test(t, func(t *testing.T) {
-			h := &tenure{userBroker: userBroker{t: t}, dir: t.TempDir(), disk: bridgetest.NewDisk()}
+			h := &tenure{t: t, dir: t.TempDir(), disk: bridgetest.NewDisk()}
 			h.check(os.WriteFile(filepath.Join(h.dir, "users"), []byte("fay:"+fileHash+"\n"), 0o600))
 			h.start()
 			defer h.stop()

@@ -41,7 +41,7 @@ type site struct {
 }
 
 func newSite(t *testing.T) *site {
-	return &site{broker: broker{disk: bridgetest.NewDisk(), dataDir: t.TempDir()}, host: "192.0.2.1", now: firstDay}
+	return &site{disk: bridgetest.NewDisk(), dataDir: t.TempDir(), host: "192.0.2.1", now: firstDay}
 }
 
 // runAt starts the broker with a clock, calls f, and shuts the broker down.
@@ -306,7 +306,7 @@ func TestRenewalIsVisible(t *testing.T) {
 		old := s.issue("pump2", 10)
 		renewed = s.issue("pump2", 0)
 		s.admits(old)
-		asking := &revokeInput{Interactive: apitypes.Interactive{Confirm: apitypes.ConfirmLockouts}, Serial: old.Serial}
+		asking := &revokeInput{Confirm: apitypes.ConfirmLockouts, Serial: old.Serial}
 		if _, _, err := s.service.revoke(s.t.Context(), caller{}, asking); !errors.As(err, new(inUseError)) || !s.admits(old) {
 			t.Errorf("revoking the certificate in use: %v", err)
 		}

@@ -358,7 +358,7 @@ func TestCertificateWorksWhileItsUserListsIt(t *testing.T) {
 	events = append(events, "revoke one", "revoke one")
 	for _, seed := range need.Seeds(t, 1, 3, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			h := &history{broker: broker{t: t, disk: bridgetest.NewDisk()}, users: map[string]modelUser{}}
+			h := &history{t: t, disk: bridgetest.NewDisk(), users: map[string]modelUser{}}
 			h.start(ownListener)
 			defer func() { h.stop() }()
 			h.must("POST /tenants", `{"name":"acme"}`, nil)
@@ -443,7 +443,7 @@ func TestRequestsThatAreRefused(t *testing.T) {
 
 func TestRevokingALostCertificateAppliesBehindAProxy(t *testing.T) {
 	t.Parallel()
-	h := &history{broker: broker{t: t, disk: bridgetest.NewDisk()}, users: map[string]modelUser{}, listeners: ownListener + proxiedListener}
+	h := &history{t: t, disk: bridgetest.NewDisk(), users: map[string]modelUser{}, listeners: ownListener + proxiedListener}
 	h.start(h.listeners)
 	defer func() { h.stop() }()
 	for _, event := range []string{"import", "backup", "issue", "restore", "revoke"} {

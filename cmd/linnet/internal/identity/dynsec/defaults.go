@@ -92,7 +92,7 @@ func (s *Setup) passwords() (admin, demo, source string, err error) {
 // defaultObjects returns the default roles, group and settings.
 func defaultObjects() []userdb.Object {
 	role := func(name, description, topic string, actions ...userdb.Action) *userdb.Role {
-		r := &userdb.Role{Name: name, Labels: userdb.Labels{Description: description}}
+		r := &userdb.Role{Name: name, Description: description}
 		for _, action := range actions {
 			r.Rules = append(r.Rules, userdb.Rule{Allow: true, Action: action, Topic: topic, Match: userdb.Mosquitto})
 		}
@@ -107,7 +107,7 @@ func defaultObjects() []userdb.Object {
 		role("sys-notify", "Reports the state of its bridge.", "$SYS/broker/connection/%c/state", userdb.Publish),
 		role("sys-observe", "Subscribes to $SYS topics.", "$SYS/#", userdb.Receive, userdb.SubscribeOnly),
 		role("topic-observe", "Subscribes to application topics.", "#", userdb.Receive, userdb.SubscribeOnly, userdb.Unsubscribe),
-		&userdb.Group{Name: "unauthenticated", Labels: userdb.Labels{Description: "Clients without a username."}},
+		&userdb.Group{Name: "unauthenticated", Description: "Clients without a username."},
 		&userdb.Settings{Defaults: userdb.Defaults{Receive: true, Unsubscribe: true}, AnonymousGroup: "unauthenticated"},
 	}
 }

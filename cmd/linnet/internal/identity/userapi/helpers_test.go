@@ -41,7 +41,7 @@ func newTestAPI(t testing.TB, options ...func(*API)) *testAPI {
 	server := mqtt.New(&mqtt.Options{Tenants: true})
 	db, err := userdb.Open(server, userdb.Options{})
 	must(t, err)
-	a := &testAPI{API: API{DB: func() *userdb.DB { return db }, Enabled: func() bool { return true }}, t: t}
+	a := &testAPI{DB: func() *userdb.DB { return db }, Enabled: func() bool { return true }, t: t}
 	a.Explain = func(_ context.Context, q userdb.Request) (auth.Explanation, error) {
 		d, err := db.Try(q, nil)
 		return auth.Explanation{Decision: d.Result, Rule: d.Rule}, err

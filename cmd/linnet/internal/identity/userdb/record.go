@@ -279,7 +279,7 @@ func (s *Settings) record() (string, *record) {
 		if name == "" {
 			return nil
 		}
-		return []link{{Link: Link{Name: name}}}
+		return []link{{Name: name}}
 	}
 	return settingsKey, &record{Defaults: s.Defaults, Anonymous: optional(s.AnonymousGroup), Common: optional(s.CommonGroup), Enforced: optional(s.EnforcedGroup)}
 }

@@ -117,7 +117,7 @@ func (tx *Tx) reviewDeletion(key string, raw []byte) *record {
 	tx.deletedUsers = append(tx.deletedUsers, u)
 	if why := tx.db.reviewer.MustStayDisabled(u); why != "" {
 		tx.Warnf("%s was removed from its tenant, but remains as a disabled user: %s", describe(key), why)
-		return &record{Disabled: true, Labels: Labels{Description: "Deleted from a tenant, but " + why}}
+		return &record{Disabled: true, Description: "Deleted from a tenant, but " + why}
 	}
 	tx.reviewUser(key, u, nil)
 	return nil

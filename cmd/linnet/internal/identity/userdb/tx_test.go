@@ -53,7 +53,7 @@ func TestInvalidInputNamesTheField(t *testing.T) {
 		{"username", &User{}},
 		{"username", &User{Name: "a\x00"}},
 		{"name", &Role{Name: strings.Repeat("x", MaximumName+1)}},
-		{"description", &Group{Name: "g", Labels: Labels{Description: "\xff"}}},
+		{"description", &Group{Name: "g", Description: "\xff"}},
 		{"password_hash", &User{Name: "u", PasswordHash: "plain text"}},
 		{"password_hash", &User{Name: "u", PasswordHash: "$7$1"}},
 		{"roles[1]", &User{Name: "u", Roles: links("r", "r")}},

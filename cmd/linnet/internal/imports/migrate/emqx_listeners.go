@@ -95,8 +95,8 @@ func (im *emqxImporter) bind(bind string) string {
 // bindAddress reads a port, or an address with a port.
 func bindAddress(bind string) string {
 	host, port := "", bind
-	if i := strings.LastIndexByte(bind, ':'); i >= 0 {
-		host, port = strings.Trim(bind[:i], "[]"), bind[i+1:]
+	if before, after, ok := strings.CutLast(bind, ":"); ok {
+		host, port = strings.Trim(before, "[]"), after
 	}
 	return net.JoinHostPort(cmp.Or(host, config.DefaultHost), port)
 }

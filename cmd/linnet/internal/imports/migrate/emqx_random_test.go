@@ -89,7 +89,7 @@ func randomRule(r *rand.Rand) (text string, rule modelRule) {
 }
 
 func randomModel(r *rand.Rand) *model {
-	m := &model{installation: installation{exported: r.IntN(5) > 0, files: map[string]string{"etc/acl.conf": ""}}, noMatch: r.IntN(2) == 0}
+	m := &model{exported: r.IntN(5) > 0, files: map[string]string{"etc/acl.conf": ""}, noMatch: r.IntN(2) == 0}
 	m.conf = noWebSocket
 	var settings, sources []string
 	const ldap = "{mechanism = password_based, backend = ldap"

@@ -173,8 +173,8 @@ func (b *mosquittoBridge) address(m *mosquittoFile, name, value string) {
 	}
 	for _, word := range untilComment(value) {
 		host, port := word, "1883"
-		if i := strings.LastIndexByte(word, ':'); i >= 0 {
-			host, port = word[:i], word[i+1:]
+		if before, after, ok := strings.CutLast(word, ":"); ok {
+			host, port = before, after
 		}
 		if n, ok := atoi(port); !ok || n < 1 || n > math.MaxUint16 || host == "" {
 			m.fail(name, "%q is not valid; use host:port", word)

@@ -176,8 +176,8 @@ func bridgesOf(cfg *config.Config, r *config.Rule) []config.Bridge {
 func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.Sources, log *slog.Logger, queues map[string]*bridge.Options) (rules.HookOptions, error) {
 	o := rules.HookOptions{
 		Name: r.Name, Filters: r.Filters, Events: r.Events, Watch: r.Watch, Window: r.Window, Every: r.Every, Silence: r.Silence, Logger: log,
-		Options: rules.Options{When: r.When, Value: r.Value, Split: r.Split, Per: r.Per, Sources: sources, SkipMissingFields: followsMessages(r)},
-		Queue:   queueOf(&r.Queue), Refused: refusedOf(&r.Refused), Observers: r.Observers,
+		When: r.When, Value: r.Value, Split: r.Split, Per: r.Per, Sources: sources, SkipMissingFields: followsMessages(r),
+		Queue: queueOf(&r.Queue), Refused: refusedOf(&r.Refused), Observers: r.Observers,
 	}
 	o.State = rules.StateOptions{MaximumKeys: r.State.MaximumKeys, IdleTimeout: r.State.IdleTimeout}
 	o.PerTenant = sources.Tenants != nil && (r.Per != "" || len(r.Events) > 0) && slices.ContainsFunc(r.To, staysInTenant)

@@ -194,9 +194,9 @@ func TestFlappingAlarmHasNews(t *testing.T) {
 // Minor alarms push a critical one neither out of a full queue, nor out of the headline.
 func TestCriticalAmongMinor(t *testing.T) {
 	t.Parallel()
-	o := outbox{Waiting: []entry{{Alarm: apitypes.Alarm{Text: "full", Critical: true}}}}
+	o := outbox{Waiting: []entry{{Text: "full", Critical: true}}}
 	for i := range 400 {
-		o.Waiting = append(o.Waiting, entry{Alarm: apitypes.Alarm{Subject: fmt.Sprint(i), Text: "silent"}})
+		o.Waiting = append(o.Waiting, entry{Subject: fmt.Sprint(i), Text: "silent"})
 	}
 	if n := o.compact(200); n != 201 {
 		t.Errorf("%d changes were discarded", n)

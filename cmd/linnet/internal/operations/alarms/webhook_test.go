@@ -66,9 +66,9 @@ func TestAlarmsReachAStrictReceiver(t *testing.T) {
 		})
 		o := l.Outboxes["webhook"]
 		for i := range 40 {
-			o.Waiting = append(o.Waiting, entry{Alarm: apitypes.Alarm{Name: fmt.Sprint("a", i), Critical: i == 20, Text: strings.Repeat("x", r.IntN(300))}})
+			o.Waiting = append(o.Waiting, entry{Name: fmt.Sprint("a", i), Critical: i == 20, Text: strings.Repeat("x", r.IntN(300))})
 			if r.IntN(20) == 0 {
-				o.Waiting = append(o.Waiting, entry{Alarm: apitypes.Alarm{Name: fmt.Sprint("forbidden", i)}})
+				o.Waiting = append(o.Waiting, entry{Name: fmt.Sprint("forbidden", i)})
 			}
 		}
 		forbidden := len(o.Waiting) - 40
@@ -121,7 +121,7 @@ func TestSuccessfulTestRetriesRefusedAlarms(t *testing.T) {
 	t.Parallel()
 	var status atomic.Int32
 	l := webhookList(t, "", func(string) int { return int(status.Load()) })
-	l.Outboxes["webhook"].Waiting = []entry{{Alarm: apitypes.Alarm{Name: "a"}}}
+	l.Outboxes["webhook"].Waiting = []entry{{Name: "a"}}
 	for _, code := range []int32{http.StatusBadRequest, http.StatusOK} {
 		status.Store(code)
 		result, err := l.testChannels(t.Context(), nil)

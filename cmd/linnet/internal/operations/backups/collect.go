@@ -33,7 +33,8 @@ type collection struct {
 
 // collect reads the files of a broker. It follows symbolic links, as the broker does.
 func collect(cfg *config.Config) (*collection, error) {
-	c := &collection{config: cfg, files: map[string][]byte{}, Manifest: Manifest{
+	c := &collection{
+		config: cfg, files: map[string][]byte{},
 		Format: archiveFormat, Release: cli.Release(), Created: time.Now().UTC().Truncate(time.Second), Engine: cfg.Store.Engine,
 		Imported: cfg.Imported != nil, Paths: map[string]string{},
 		Secrets: slices.DeleteFunc(cfg.SecretKeys(), func(key string) bool { return strings.HasPrefix(rememberKeySetting, key) }),
@@ -42,7 +43,7 @@ func collect(cfg *config.Config) (*collection, error) {
 			"logs, other backups, and the output of file bridges",
 			"files that the configuration does not name, such as ca.key in a CA's directory",
 		},
-	}}
+	}
 	file := cfg.FileName
 	if c.Imported {
 		file = cfg.Imported.File

@@ -211,8 +211,8 @@ func findArchive(name, path string) (apitypes.BackupInfo, error) {
 		return apitypes.BackupInfo{}, fs.ErrNotExist
 	}
 	return apitypes.BackupInfo{
-		Backup: apitypes.Backup{Directory: path, Records: m.Records, Damaged: m.Damaged},
-		Name:   name, Created: m.Created, Engine: m.Engine, Bytes: info.Size(), Scheduled: ownerOf(name) != "", KeysAndBans: true, Archive: true,
+		Directory: path, Records: m.Records, Damaged: m.Damaged,
+		Name: name, Created: m.Created, Engine: m.Engine, Bytes: info.Size(), Scheduled: ownerOf(name) != "", KeysAndBans: true, Archive: true,
 	}, nil
 }
 

@@ -85,8 +85,8 @@ func TestHeartbeatOfALaterTerm(t *testing.T) {
 	})
 	for _, want := range []bool{false, true} {
 		beat := raft.AppendEntriesRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(next.opts.Address), Addr: []byte(next.opts.Address)},
-			Term:      term.number + 1,
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(next.opts.Address), Addr: []byte(next.opts.Address),
+			Term: term.number + 1,
 		}
 		id, address := raft.ServerID(former.opts.Address), raft.ServerAddress(former.opts.Address)
 		if err := next.trans.AppendEntries(id, address, &beat, new(raft.AppendEntriesResponse)); err != nil {

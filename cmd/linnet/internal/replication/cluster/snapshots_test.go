@@ -50,7 +50,7 @@ func TestCompactionDuringASnapshotInstall(t *testing.T) {
 		check(err)
 		defer data.Close()
 		check(leader.InstallSnapshot("", address, &raft.InstallSnapshotRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, SnapshotVersion: 1, Term: 1, LastLogIndex: index, LastLogTerm: 1,
+			ProtocolVersion: raft.ProtocolVersionMax, SnapshotVersion: 1, Term: 1, LastLogIndex: index, LastLogTerm: 1,
 			Configuration: raft.EncodeConfiguration(raft.Configuration{}), ConfigurationIndex: 1, Size: size,
 		}, new(raft.InstallSnapshotResponse), io.MultiReader(emptyReader(meanwhile), data)))
 	}

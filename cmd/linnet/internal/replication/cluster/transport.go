@@ -42,7 +42,7 @@ func (t *transport) filter() {
 		case rpc := <-t.NetworkTransport.Consumer():
 			if vote, ok := rpc.Command.(*raft.RequestVoteRequest); ok &&
 				!t.grant.allows(string(vote.ID), vote.Term, vote.LeadershipTransfer, time.Now()) {
-				rpc.Respond(&raft.RequestVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, nil)
+				rpc.Respond(&raft.RequestVoteResponse{ProtocolVersion: raft.ProtocolVersionMax}, nil)
 				continue
 			}
 			if first, ok := rpc.Command.(*raft.RequestPreVoteRequest); ok {

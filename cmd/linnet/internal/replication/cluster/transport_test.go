@@ -116,7 +116,7 @@ func TestCandidateWaitsForALeaseGrant(t *testing.T) {
 			rpc.Respond(&raft.RequestPreVoteResponse{Granted: true}, nil)
 		}()
 		var answer raft.RequestPreVoteResponse
-		err := candidate.RequestPreVote("m", "m", &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("c")}}, &answer)
+		err := candidate.RequestPreVote("m", "m", &raft.RequestPreVoteRequest{ID: []byte("c")}, &answer)
 		if took := time.Since(started); err != nil || !answer.Granted || took != time.Second {
 			t.Errorf("answered %v, %v after %v, want a vote after a second", answer.Granted, err, took)
 		}

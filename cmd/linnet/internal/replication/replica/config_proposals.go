@@ -85,7 +85,7 @@ func (c *Configuration) addMissingLocked(p *Proposal, cfg *config.Config) {
 		f.Keys = slices.DeleteFunc(f.Keys, func(key string) bool { return c.entry.Parts[key].Digest != "" || p.Parts[key].Digest != "" })
 		p.added = append(p.added, f.Keys...)
 		if s := c.sources[f.Path]; committed {
-			p.add(f, revisions.Proposed{Revision: revisions.Revision{Content: shared.Content, Digest: shared.Digest}})
+			p.add(f, revisions.Proposed{Content: shared.Content, Digest: shared.Digest})
 		} else if s.err == nil && len(s.Content) <= room {
 			p.add(f, s.Override(0))
 			room -= len(s.Content)

@@ -24,9 +24,9 @@ func TestLoginWithoutLeader(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()
 	cfg.DataDir = t.TempDir()
-	m := &Replica{gateway: gateway{relay: &relay{ctx: t.Context(), dialLeader: func(context.Context) (string, net.Conn, error) {
+	m := &Replica{relay: &relay{ctx: t.Context(), dialLeader: func(context.Context) (string, net.Conn, error) {
 		return "", nil, errors.New("no machine leads")
-	}}}}
+	}}}
 	m.conf.Address, m.relay.leader = "a:1", func() (string, <-chan struct{}) { return "", nil }
 	s := newFollowerAPI(&m.gateway, m, &Listeners{Config: cfg, Log: slog.New(slog.DiscardHandler)})
 	defer m.wg.Wait()
