@@ -29,7 +29,7 @@ var sessionOwnership = ownership{
 	writers: map[string][]string{
 		"session_inflight.go": {"session.outstanding", "session.inflightBytes", "tally.inflight", "tally.inflightBytes"},
 		"durable_backlog.go": {
-			"backlog.next", "backlog.total", "backlog.sent", "backlog.sentBefore", "backlog.fromTotal", "backlog.seqStates",
+			"backlog.next", "backlog.total", "backlog.sent", "backlog.sentBefore", "backlog.fromTotal",
 			"seqStates.stable", "seqStates.from",
 		},
 	},
