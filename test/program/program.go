@@ -44,6 +44,10 @@ var RaceFlags = []string{
 	"-gcflags=crypto/internal/fips140/edwards25519/...=-race=false",
 }
 
+// RaceEnv is the environment for RaceFlags. The race detector needs cgo. Packages that are not instrumented would call the
+// size-specialized allocators, which it does not see, and it would report each reuse of that memory as a race.
+var RaceEnv = []string{"CGO_ENABLED=1", "GOEXPERIMENT=nosizespecializedmalloc"}
+
 // prebuilt is read before the tests start, because the result cache depends on the variables that a test reads,
 // and this one differs in each run.
 var prebuilt = os.Getenv(DirVariable)
@@ -167,7 +171,7 @@ func Go(args ...string) (string, error) {
 	}
 	cmd := exec.Command("go", args...) //nolint:gosec,noctx // our own arguments; it exits when the build is done
 	if slices.Contains(args, "-race") {
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
+		cmd.Env = append(os.Environ(), RaceEnv...)
 	}
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

@@ -124,8 +124,8 @@ func (r *runner) goCommand(ctx context.Context, race bool, verb string, args ...
 		flags = append(flags, "-toolexec=env GOGC=400")
 	}
 	if race {
-		// The race detector needs cgo, and normally sleeps for a second when a program exits.
-		flags, env = append(flags, program.RaceFlags...), append(env, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0")
+		// The race detector normally sleeps for a second when a program exits.
+		flags, env = append(flags, program.RaceFlags...), append(append(env, program.RaceEnv...), "GORACE=atexit_sleep_ms=0")
 	}
 	cmd := exec.CommandContext(ctx, "go", append(flags, args...)...) //nolint:gosec // our own and the user's arguments
 	cmd.Env = env
