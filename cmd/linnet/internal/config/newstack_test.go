@@ -2,6 +2,7 @@ package config
 
 import (
 	"runtime"
+	"runtime/debug"
 	"testing"
 )
 
@@ -9,6 +10,7 @@ import (
 func TestNewCallersOfTablesAddFewStacksToTheHeapProfile(t *testing.T) {
 	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
 	runtime.MemProfileRate = 1
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // during a collection, the same allocations have other stacks
 	c, bridge := Default(), NewBridge()
 	var buildAt func(depth int)
 	buildAt = func(depth int) {
