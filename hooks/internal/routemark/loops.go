@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/routestamp"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -51,8 +52,8 @@ func crossingsOf(list []crossing, user []packets.UserProperty, payload uint32, m
 			if word == mark {
 				total++
 			}
-			switch stamp, isStamp := parseStamp(word); {
-			case strings.HasPrefix(word, RulePrefix), isStamp && stamp.payload != payload:
+			switch stamp, isStamp := routestamp.Parse(word); {
+			case strings.HasPrefix(word, RulePrefix), isStamp && stamp.Payload != payload:
 				list = list[:0]
 			case isStamp && len(list) > 0:
 				list[len(list)-1].Stamp, list[len(list)-1].stamped = stamp, true
@@ -76,12 +77,12 @@ func Hops(user []packets.UserProperty, payload []byte) int {
 // Classify decides whether a message has already crossed the bridge with a mark. next is the stamp that it would get now.
 // For an Echo, it also returns the time in the earlier stamp.
 func Classify(user []packets.UserProperty, mark string, next Stamp) (_ Kind, at time.Time) {
-	list, total := crossingsOf(make([]crossing, 0, 4), user, next.payload, mark)
+	list, total := crossingsOf(make([]crossing, 0, 4), user, next.Payload, mark)
 	renamed, own := false, 0 // renamed: something other than a bridge has changed the topic since crossing i
 	answered := false        // it has since crossed this bridge in the other direction
 	following := crossing{Stamp: next, stamped: true}
 	for i, c := range slices.Backward(list) {
-		renamed = renamed || (c.stamped && following.stamped && c.to != following.from)
+		renamed = renamed || (c.stamped && following.stamped && c.To != following.From)
 		following = c
 		switch {
 		case c.mark != mark:
@@ -103,9 +104,9 @@ func Classify(user []packets.UserProperty, mark string, next Stamp) (_ Kind, at 
 }
 
 // hasTopicsOf recognizes a message that was renamed and renamed back, as on its way through a tenant's namespace.
-func (s Stamp) hasTopicsOf(other Stamp) bool {
-	if s.Inbound != other.Inbound {
-		return s.from == other.to && s.to == other.from
+func (c crossing) hasTopicsOf(other Stamp) bool {
+	if c.Inbound != other.Inbound {
+		return c.From == other.To && c.To == other.From
 	}
-	return s.from == other.from && s.to == other.to
+	return c.From == other.From && c.To == other.To
 }

@@ -1,95 +1,26 @@
 package routemark
 
 import (
-	"encoding/base64"
-	"encoding/binary"
-	"hash/crc32"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
+	"github.com/linnetmq/linnet/internal/routestamp"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// Rules and services copy the route into their answers, so a mark does not identify a message. An MQTT bridge follows its
-// mark with a stamp, which does. A stamp has a colon, so that no release counts it as a hop.
 
 // RulePrefix begins the mark of a rule.
 const RulePrefix = "rule:"
 
-const (
-	inboundPrefix, outboundPrefix = "in:", "out:"
-
-	sumsSize, encodedSumsSize = 12, 16
-	timeBase                  = 36
-)
-
 // Stamp describes a message as it crosses a bridge.
-type Stamp struct {
-	Inbound bool
-	At      time.Time // when the message was published, to the millisecond; may be zero
-
-	from, to, payload uint32 // checksums of its topic on each side, and of its payload
-}
+type Stamp = routestamp.Stamp
 
 // NewStamp returns the stamp of a message that a bridge receives on one topic, and publishes on another.
-func NewStamp(from, to string, payload []byte) Stamp {
-	return Stamp{from: topicSum(from), to: topicSum(to), payload: crc32.ChecksumIEEE(payload)}
-}
-
-// topicSum is FNV-1a, without the allocations of hash/fnv.
-func topicSum(topic string) uint32 {
-	sum := uint32(2166136261)
-	for i := range len(topic) {
-		sum = (sum ^ uint32(topic[i])) * 16777619
-	}
-	return sum
-}
-
-// After returns what a bridge adds to the route: its mark and the stamp.
-func (s Stamp) After(mark string) string {
-	var sums [sumsSize]byte
-	for i, sum := range [...]uint32{s.from, s.to, s.payload} {
-		binary.BigEndian.PutUint32(sums[4*i:], sum)
-	}
-	prefix := " " + outboundPrefix
-	if s.Inbound {
-		prefix = " " + inboundPrefix
-	}
-	b := append(make([]byte, 0, 64), mark...)
-	b = base64.RawURLEncoding.AppendEncode(append(b, prefix...), sums[:])
-	if !s.At.IsZero() {
-		b = strconv.AppendInt(b, s.At.UnixMilli(), timeBase)
-	}
-	return string(b)
-}
-
-func parseStamp(word string) (s Stamp, ok bool) {
-	text, outbound := strings.CutPrefix(word, outboundPrefix)
-	if !outbound {
-		text, s.Inbound = strings.CutPrefix(word, inboundPrefix)
-	}
-	if (!outbound && !s.Inbound) || len(text) < encodedSumsSize {
-		return s, false
-	}
-	var sums [sumsSize]byte
-	if _, err := base64.RawURLEncoding.Decode(sums[:], []byte(text[:encodedSumsSize])); err != nil {
-		return s, false
-	}
-	s.from, s.to, s.payload = binary.BigEndian.Uint32(sums[:]), binary.BigEndian.Uint32(sums[4:]), binary.BigEndian.Uint32(sums[8:])
-	if len(text) == encodedSumsSize {
-		return s, true
-	}
-	milliseconds, err := strconv.ParseInt(text[encodedSumsSize:], timeBase, 64)
-	s.At = time.UnixMilli(milliseconds)
-	return s, err == nil
-}
+func NewStamp(from, to string, payload []byte) Stamp { return routestamp.New(from, to, payload) }
 
 // RemoveStamps modifies the User Properties of a rule's result, which must not reveal a checksum of the rule's input.
 func RemoveStamps(user []packets.UserProperty) {
 	isStamp := func(word string) bool {
-		_, ok := parseStamp(word)
+		_, ok := routestamp.Parse(word)
 		return ok
 	}
 	for i, u := range user {
