@@ -19,6 +19,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/linnetmq/linnet/internal/routestamp"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -32,6 +33,7 @@ import (
 type historyLine struct {
 	At string `json:"at"`
 	receivedView
+	PublishedAt string `json:"published_at"`
 }
 
 // PeriodInput selects a time range. It is exported for the same reason as PageInput.
@@ -68,7 +70,7 @@ func (api *historyAPI) register(a huma.API) {
 		id: "readHistory", method: http.MethodGet, path: "/history", scope: apitypes.ScopeRead, tag: "history",
 		summary: "Read message history",
 		description: `Streams messages, oldest first, as CSV or as one JSON document per line with the timestamp in "at". Timestamps are in UTC and sort ` +
-			"correctly as strings, so responses from several brokers can be merged.",
+			"correctly as strings, so responses from several brokers can be merged. For a message from another Linnet's bridge, published_at is when that broker accepted it.",
 	}
 	op, lines := read.describe(a), &huma.Schema{Type: huma.TypeString, Format: "binary"}
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{ndjson: {Schema: lines}, "text/csv": {Schema: lines}}}}
@@ -171,7 +173,15 @@ func (api *historyAPI) readHistory(ctx context.Context, in *readHistoryInput) (*
 func (v tenantView) historyLine(m *mqtt.HistoryMessage) *historyLine {
 	pk := &packets.Publish{Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain}
 	pk.Properties, _ = m.Properties()
-	return &historyLine{m.At.Format(mqtt.HistoryTimeLayout), receivedView{MessageView: v.message(pk), Publisher: v.localID(m.Origin)}}
+	tenant, _ := mqtt.SplitClientID(m.Origin)
+	publishedAt := routestamp.PublishedAt(pk.Properties.User, tenant, m.Topic, m.Payload)
+	if publishedAt.IsZero() {
+		publishedAt = m.At
+	}
+	return &historyLine{
+		At: m.At.Format(mqtt.HistoryTimeLayout), PublishedAt: publishedAt.UTC().Format(mqtt.HistoryTimeLayout),
+		receivedView: receivedView{MessageView: v.message(pk), Publisher: v.localID(m.Origin)},
+	}
 }
 
 // historyWriter returns the Content-Type of the named format and a function that writes one message in it. w must
@@ -183,7 +193,7 @@ func historyWriter(name string, w io.Writer) (kind string, write func(*historyLi
 		return ndjson, func(m *historyLine) error { return enc.Encode(m) }
 	}
 	rows := csv.NewWriter(w) // reuses w if it is a bufio.Writer
-	_ = rows.Write([]string{"at", "topic", "qos", "retain", "publisher", "payload", "payload_base64"})
+	_ = rows.Write([]string{"at", "topic", "qos", "retain", "publisher", "payload", "payload_base64", "published_at"})
 	return "text/csv", func(m *historyLine) error {
 		var text string
 		if m.Payload != nil {
@@ -191,7 +201,7 @@ func historyWriter(name string, w io.Writer) (kind string, write func(*historyLi
 		}
 		return rows.Write([]string{
 			m.At, textfile.EscapeFormula(m.Topic), strconv.Itoa(int(m.QoS)), strconv.FormatBool(m.Retain), textfile.EscapeFormula(m.Publisher), textfile.EscapeFormula(text),
-			base64.StdEncoding.EncodeToString(m.PayloadBase64),
+			base64.StdEncoding.EncodeToString(m.PayloadBase64), m.PublishedAt,
 		})
 	}
 }

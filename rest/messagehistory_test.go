@@ -39,16 +39,16 @@ func TestReadAndDeleteHistory(t *testing.T) {
 	times := regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z`)
 	_, all := a.text("GET", "/api/v1/history", "")
 	at := times.FindAllString(all, -1)
-	if len(at) != 4 || !slices.IsSorted(at) {
+	if len(at) != 8 || !slices.IsSorted(at) {
 		t.Fatalf("all: %s", all)
 	}
-	const header = "at,topic,qos,retain,publisher,payload,payload_base64\n"
+	const header = "at,topic,qos,retain,publisher,payload,payload_base64,published_at\n"
 	for query, wanted := range map[string]string{
-		"limit=1":                 `{"at":"T","topic":"a","payload":"-1.5","qos":1,"publisher":"inline"}` + "\n",
-		"filter=b&last=1&from=1h": `{"at":"T","topic":"b","payload_base64":"/w==","qos":1,"publisher":"inline"}` + "\n",
+		"limit=1":                 `{"at":"T","topic":"a","payload":"-1.5","qos":1,"publisher":"inline","published_at":"T"}` + "\n",
+		"filter=b&last=1&from=1h": `{"at":"T","topic":"b","payload_base64":"/w==","qos":1,"publisher":"inline","published_at":"T"}` + "\n",
 		"to=1h":                   "",
-		"format=csv&to=" + at[2]:  header + "T,a,1,false,inline,-1.5,\nT,b,1,false,inline,'=1+1,\n",
-		"format=csv&from=" + strings.Replace(at[2], "Z", "+00:00", 1): header + "T,a,1,false,inline,\"x,\"\"y\"\"\",\nT,b,1,false,inline,,/w==\n",
+		"format=csv&to=" + at[4]:  header + "T,a,1,false,inline,-1.5,,T\nT,b,1,false,inline,'=1+1,,T\n",
+		"format=csv&from=" + strings.Replace(at[4], "Z", "+00:00", 1): header + "T,a,1,false,inline,\"x,\"\"y\"\"\",,T\nT,b,1,false,inline,,/w==,T\n",
 	} {
 		if status, text := a.text("GET", "/api/v1/history?"+query, ""); status != 200 || times.ReplaceAllString(text, "T") != wanted {
 			t.Errorf("%s: %d %s, want %s", query, status, text, wanted)
@@ -62,6 +62,21 @@ func TestReadAndDeleteHistory(t *testing.T) {
 	}
 	if list := want[apitypes.MessageHistoryList](a, 200, "GET", "/api/v1/histories", "").Histories; len(list) != 1 || list[0].Messages != 2 || list[0].MaximumBytes != 1<<30 {
 		t.Errorf("what is left: %+v", list)
+	}
+}
+
+func TestHistoryHasTheTimeOfAnEarlierBroker(t *testing.T) {
+	t.Parallel()
+	a, pk := newKeepingAPI(t), &packets.Publish{Topic: "t", QoS: 1}
+	pk.Properties.User = []packets.UserProperty{{Key: "linnet-route", Value: "t:10"}}
+	if err := a.server.PublishPacket(pk); err != nil {
+		t.Fatal(err)
+	}
+	const published = "1970-01-01T00:00:00.000036Z"
+	for _, format := range []string{"jsonl", "csv"} {
+		if _, text := a.text("GET", "/api/v1/history?from=1h&format="+format, ""); strings.Count(text, published) != 1 {
+			t.Errorf("%s: %s", format, text)
+		}
 	}
 }
 

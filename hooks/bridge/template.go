@@ -55,6 +55,8 @@ type part struct {
 	unit   time.Duration // of the time since 1970
 	in     escapeContext // how the value is escaped
 
+	published bool // the time is Message.PublishedAt
+
 	function transform
 	length   int // for truncate, in characters
 }
@@ -229,16 +231,16 @@ func (p *part) appendArgument(dst []byte, m *Message) []byte {
 	case retainField:
 		return strconv.AppendBool(dst, m.Retain)
 	case atField:
-		if !m.At.IsZero() {
-			return m.At.UTC().AppendFormat(dst, TimeLayout)
+		if at := p.timeOf(m); !at.IsZero() {
+			return at.UTC().AppendFormat(dst, TimeLayout)
 		}
 	case dateField:
-		if !m.At.IsZero() {
-			return m.At.UTC().AppendFormat(dst, time.DateOnly)
+		if at := p.timeOf(m); !at.IsZero() {
+			return at.UTC().AppendFormat(dst, time.DateOnly)
 		}
 	case epochField:
-		if !m.At.IsZero() {
-			return strconv.AppendInt(dst, m.At.UnixNano()/int64(p.unit), 10) //arch:ok it is told
+		if at := p.timeOf(m); !at.IsZero() {
+			return strconv.AppendInt(dst, at.UnixNano()/int64(p.unit), 10) //arch:ok it is told
 		}
 	case eventField:
 		return append(dst, m.Event...)
@@ -264,7 +266,7 @@ func (p *part) appendJSON(dst []byte, m *Message) []byte {
 	case qosField, retainField:
 		return p.appendText(dst, m)
 	case epochField:
-		if !m.At.IsZero() {
+		if !p.timeOf(m).IsZero() {
 			return p.appendText(dst, m)
 		}
 	case payloadField:

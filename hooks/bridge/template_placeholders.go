@@ -14,7 +14,8 @@ import (
 type Places []string
 
 var messagePlaceholders = Places{
-	"topic", "topic[0]", "client_id", "username", "payload", "payload.name", "properties.name", "qos", "retain", "at", "at.ms", "event",
+	"topic", "topic[0]", "client_id", "username", "payload", "payload.name", "properties.name", "qos", "retain", "at", "at.ms",
+	"published_at", "event",
 }
 
 type field int
@@ -38,7 +39,7 @@ const (
 
 var fields = map[string]field{
 	"topic": topicField, "client_id": clientIDField, "username": usernameField, "payload": payloadField,
-	"qos": qosField, "retain": retainField, "at": atField, "event": eventField,
+	"qos": qosField, "retain": retainField, "at": atField, "published_at": atField, "event": eventField,
 }
 
 var units = map[string]time.Duration{"s": time.Second, "ms": time.Millisecond, "us": time.Microsecond, "ns": time.Nanosecond}
@@ -70,6 +71,7 @@ func (all Places) parse(text string) (part, error) {
 		return part{}, fmt.Errorf("${%s}: %w", text, err)
 	}
 	if p, ok := all.find(first, path); ok {
+		p.published = first == "published_at"
 		return p, nil
 	}
 	last := len(all) - 1

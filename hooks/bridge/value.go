@@ -39,10 +39,10 @@ func (v *Value) Of(m *Message) any {
 	case retainField:
 		return m.Retain
 	case atField:
-		if m.At.IsZero() {
-			return nil
+		if at := p.timeOf(m); !at.IsZero() {
+			return at.UTC()
 		}
-		return m.At.UTC()
+		return nil
 	case payloadField:
 		if m.Payload == nil {
 			return []byte{}

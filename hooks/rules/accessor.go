@@ -37,6 +37,7 @@ func messageAccessors() []*accessor {
 		newAccessor("qos", types.Int, func(r *evalContext) (any, error) { return int(r.message.QoS), nil }),
 		newAccessor("retain", types.Bool, func(r *evalContext) (any, error) { return r.message.Retain, nil }),
 		newAccessor("at", types.TypeOf(time.Time{}), func(r *evalContext) (any, error) { return r.message.At.Round(0), nil }),
+		newAccessor("published_at", types.TypeOf(time.Time{}), func(r *evalContext) (any, error) { return r.message.PublishedAt().Round(0), nil }),
 		newAccessor("properties", types.TypeOf(map[string]string{}), userProperties),
 	}
 }

@@ -124,6 +124,7 @@ func (p *Publisher) Packet(m *bridge.Message) (*packets.Publish, error) {
 // fill builds that packet in pk. It may use scratch as a buffer.
 func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte) error {
 	source := m.Topic // an envelope can replace it
+	hasTime := !routemark.PublishedAt(m.Properties.User, m.ClientID, m.Topic, m.Payload).IsZero()
 	m, envelope, err := p.options.Origin.unwrap(m)
 	if err != nil {
 		return err
@@ -144,7 +145,7 @@ func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte)
 	sources, topic := p.options.Origin.Sources, p.prefixes.ParseName(pk.Topic).Topic
 	marks := sources.withTenant(sources.withPublisher(p.mark, m), source, topic)
 	pk.Properties.User = bridge.Marked(routemark.Bounded(trustedRoute(m), m.ClientID), marks)
-	routemark.RemoveStamps(pk.Properties.User)
+	routemark.RemoveStamps(pk.Properties.User, hasTime)
 	pk.Properties.User = sources.hideReceiver(pk.Properties.User, topic)
 	return p.allows(pk.Topic)
 }

@@ -59,7 +59,7 @@ func (t *Target) withMarks(m *bridge.Message, remoteTopic string) []packets.User
 	if len(user) > 0 {
 		user = routemark.Bounded(user, m.ClientID)
 	}
-	user = bridge.Marked(user, stamp.After(t.mark))
+	user = bridge.Marked(user, stamp.After(t.markWithTime(m)))
 	if isFromTenant(m) {
 		user = bridge.Marked(user, t.payloadMark(m.Payload))
 	}

@@ -52,7 +52,7 @@ func TestClassify(t *testing.T) {
 func TestRemoveStamps(t *testing.T) {
 	t.Parallel()
 	user := route(out("t", "t", "secret").After("A"), "rule:r:1")
-	RemoveStamps(user)
+	RemoveStamps(user, true)
 	if user[1].Value != "A rule:r:1" {
 		t.Errorf("the route is %q", user[1].Value)
 	}
