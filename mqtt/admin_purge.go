@@ -49,7 +49,8 @@ type PurgeOptions struct {
 	// Filter is a topic filter; "" selects all messages.
 	Filter string
 	// Sent also selects the QoS 1 messages that may have been sent, if their session is offline. A message stays if a
-	// rule, a bridge or a delay may still publish another copy of it. Of a collector's messages, it selects all that are not in flight.
+	// rule, a bridge or a delay may still publish another copy of it; delete a retained one on a bridge's remote broker too.
+	// Of a collector's messages, it selects all that are not in flight.
 	Sent bool
 }
 
@@ -217,6 +218,14 @@ type purge struct {
 	seed          maphash.Seed
 	// finalBefore has, for each collector with messages here, the sequence number before which it will not publish them again.
 	finalBefore map[resultSource]uint64
+	// lastRetained has the hash of the last retained message that each collector has queued here for a topic.
+	lastRetained map[retainedResult]uint64
+}
+
+// retainedResult identifies a collector's retained messages on one topic.
+type retainedResult struct {
+	resultSource
+	topic uint64 // its hash
 }
 
 // resultSource identifies a collector's messages in the backlog, or in the in-memory queue.
@@ -243,6 +252,7 @@ func (p *purge) findRepeats(ctx context.Context) error {
 	server := p.session.server
 	p.finalBefore = make(map[resultSource]uint64)
 	err := p.findRetransmitted(ctx, func(e *queueEntry) {
+		p.recordRetained(e)
 		if isFromCollector(e.msg) && (!e.maybeSent || p.removesSent) && p.mayMatch(e.msg) {
 			p.finalBefore[p.sourceOf(e)] = max(p.finalBefore[p.sourceOf(e)], e.seq+1)
 		}
@@ -262,6 +272,34 @@ func isFromCollector(m *Message) bool { return strings.HasPrefix(m.Origin, Colle
 
 func (p *purge) sourceOf(e *queueEntry) resultSource {
 	return resultSource{e.msg.Origin, p.session.backlog == nil || e.qos == 0}
+}
+
+// recordRetained fills p.lastRetained. It is called in the order of the queue.
+func (p *purge) recordRetained(e *queueEntry) {
+	if !e.msg.Retain || !isFromCollector(e.msg) || !p.mayMatch(e.msg) {
+		return
+	}
+	if p.lastRetained == nil {
+		p.lastRetained = make(map[retainedResult]uint64)
+	}
+	key := p.retainedResultOf(e)
+	if _, known := p.lastRetained[key]; known || len(p.lastRetained) < maximumRetransmitted {
+		p.lastRetained[key] = p.hash(e.msg)
+	}
+}
+
+func (p *purge) retainedResultOf(e *queueEntry) retainedResult {
+	return retainedResult{p.sourceOf(e), maphash.String(p.seed, e.msg.Topic)}
+}
+
+// mayBeDownloaded reports whether a bridge can download a retained message again, even if it was deleted here. That
+// ends when the remote broker replaces or deletes the message.
+func (p *purge) mayBeDownloaded(e *queueEntry) bool {
+	if !e.msg.Retain || len(e.msg.Payload) == 0 || !isFromCollector(e.msg) {
+		return false
+	}
+	last, known := p.lastRetained[p.retainedResultOf(e)]
+	return !known || last == p.hash(e.msg)
 }
 
 // findRetransmitted fills p.retransmitted, and calls visit for each queued message, with session.mu held.
@@ -328,10 +366,10 @@ func (p *purge) removes(e *queueEntry) bool {
 	if !p.mayMatch(e.msg) || p.session.ended {
 		return false
 	}
-	// A bridge can download a retained message again, even if it was deleted here.
-	mayBeRepeated := isFromCollector(e.msg) && (e.msg.Retain || e.seq >= p.finalBefore[p.sourceOf(e)])
+	isRetained := e.msg.Retain && p.session.server.retained.hasCopyOf(e.msg)
+	mayBeRepeated := isFromCollector(e.msg) && e.seq >= p.finalBefore[p.sourceOf(e)]
 	hasCopy, copyStays := p.findCopy(e.msg)
-	e.maybeSent = e.maybeSent || mayBeRepeated || hasCopy
+	e.maybeSent = e.maybeSent || mayBeRepeated || hasCopy || (!isRetained && p.mayBeDownloaded(e))
 	canWithdraw := p.removesSent && e.qos < 2 && p.session.isOffline() && !mayBeRepeated && !copyStays
 	if !p.session.belongsToClient() { // it is always connected, so only what it has now is out of reach
 		canWithdraw = p.removesSent && !e.inFlight && e.state == unused
@@ -341,7 +379,7 @@ func (p *purge) removes(e *queueEntry) bool {
 		p.result.Sent++
 	case e.shared:
 		p.result.Shared++
-	case e.msg.Retain && p.session.server.retained.hasCopyOf(e.msg):
+	case isRetained:
 		p.result.Retained++
 	case e.maybeSent:
 		p.result.MayHaveArrived++

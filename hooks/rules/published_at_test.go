@@ -14,13 +14,13 @@ func TestResultKeepsTheTimeOfAReadingButNotOfARequest(t *testing.T) {
 	t.Parallel()
 	accepted := time.Date(2020, 1, 31, 12, 0, 0, 0, time.UTC)
 	route := routestamp.TimeWord(accepted) + " " + routestamp.New("a/b", "a/b", []byte("1")).After("B")
-	to, err := rules.NewPublisher(rules.PublishOptions{Topic: "out", Payload: "${published_at.date} ${published_at.s}"})
+	to, err := rules.NewPublisher(rules.PublisherOptions{Rule: "r", Topic: "out", Payload: "${published_at.date} ${published_at.s}"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for m, isReading := range map[*bridge.Message]bool{message("a/b", "1"): true, message("reply", "2"): false} {
 		m.Properties.User = []packets.UserProperty{{Key: "linnet-route", Value: route}}
-		payloads, err := mustRule(t, rules.Options{Where: "published_at < at", Value: "published_at.Year()"}).Apply(m)
+		payloads, err := mustRule(t, rules.Options{When: "published_at < at", Value: "published_at.Year()"}).Apply(m)
 		if err != nil || (len(payloads) == 1 && string(payloads[0]) == "2020") != isReading {
 			t.Errorf("%s: the rule returned %q, %v", m.Topic, payloads, err)
 		}
