@@ -122,6 +122,7 @@ var examples = map[string][]string{
 	"healthcheck": {
 		"linnet healthcheck",
 		"linnet healthcheck broker.example.com:1883 --timeout 2s",
+		"linnet healthcheck --data test-broker --wait 30s",
 	},
 	"connections": {
 		"linnet connections --refused",

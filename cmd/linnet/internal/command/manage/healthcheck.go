@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,13 +19,14 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/listeners/quic"
 	"github.com/linnetmq/linnet/packets"
 )
 
 func newHealthcheck() *cobra.Command {
-	var url string
-	var timeout time.Duration
+	var url, data string
+	var timeout, wait time.Duration
 	var server tlsFlags
 	cmd := &cobra.Command{
 		Use:   "healthcheck [URL or host:port]",
@@ -33,42 +35,73 @@ func newHealthcheck() *cobra.Command {
 			"healthy, including a refusal. With an http or https URL, the status must be 200.\n\n" +
 			"Without an address, the command checks the management API of the local broker,\n" +
 			"whose URL is in the data directory. If there is none, it checks mqtt://127.0.0.1:1883.\n" +
-			"Set LINNET_DATA_DIR to select the data directory. The default is linnet-data in\n" +
-			"the current directory, or else the data directory of an installed broker.",
+			"Use --data or LINNET_DATA_DIR to select the data directory. The default is linnet-data\n" +
+			"in the current directory, or else the data directory of an installed broker.\n\n" +
+			"With --wait, the command repeats the check until it succeeds. For a data directory,\n" +
+			"it then requires that the broker is ready for clients.",
 		Args: cmdline.AtMostOne,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				url = args[0]
 			}
-			pinned := ""
-			if len(args) == 0 && !cmd.Flags().Changed("url") {
-				url, pinned = localHealthURL(config.FindData())
-			}
-			if !strings.Contains(url, "://") {
+			isLocal := len(args) == 0 && !cmd.Flags().Changed("url")
+			switch {
+			case !isLocal && cmd.Flags().Changed("data"):
+				return cli.Usagef("healthcheck: pass either an address or --data")
+			case !strings.Contains(url, "://"):
 				if _, _, err := net.SplitHostPort(url); err != nil {
 					return cli.Usagef("healthcheck: %q is not a valid address; use a URL or host:port", url)
 				}
-				url = "mqtt://" + strings.TrimPrefix(url, "mqtt://")
+				url = "mqtt://" + url
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
-			defer cancel()
-			return healthcheck(ctx, url, pinned, &server)
+			return repeatFor(cmd.Context(), wait, func(ctx context.Context) error {
+				ctx, cancel := context.WithTimeout(ctx, timeout)
+				defer cancel()
+				if !isLocal {
+					return healthcheck(ctx, url, "", &server)
+				}
+				dir := cmp.Or(data, config.FindData()) // a broker that is starting may not have created it yet
+				api, err := os.ReadFile(filepath.Join(dir, datadir.URLFile))
+				switch {
+				case err == nil:
+					return healthcheck(ctx, localHealthURL(string(api), wait > 0), filepath.Join(dir, datadir.CertificateFile), &server)
+				case data != "": // another broker may be using the default port
+					return fmt.Errorf("healthcheck: no broker with a management API is running in %s; start it, or pass its address", data)
+				}
+				return healthcheck(ctx, url, "", &server)
+			})
 		},
 	}
+	cmd.Flags().StringVar(&data, "data", "", "check the broker with this data `directory`")
+	cmdline.DurationVar(cmd.Flags(), &wait, "wait", 0, "how long to wait for a broker that is starting, such as 30s")
 	cmd.Flags().StringVarP(&url, "url", "L", "mqtt://127.0.0.1:1883", "`URL` of the broker or of its HTTP health endpoint")
 	cmdline.DurationVar(cmd.Flags(), &timeout, "timeout", 5*time.Second, "how long to wait for a response")
 	server.register(cmd.Flags())
 	return cmd
 }
 
-// localHealthURL is where the broker of a data directory reports its health, and the
-// file that names its certificate. On a port that is shared with a WebSocket listener, /healthz without "live" needs a cluster leader.
-func localHealthURL(data string) (url, pinned string) {
-	text, err := os.ReadFile(filepath.Join(data, datadir.URLFile))
-	if err != nil {
-		return "mqtt://127.0.0.1:1883", "" // it has no management API
+// localHealthURL is where a management API reports that the broker is ready, or alive. On a port that is shared with a
+// WebSocket listener, /healthz without "live" needs a cluster leader.
+func localHealthURL(api string, ready bool) string {
+	if ready {
+		return strings.TrimSpace(api) + "/readyz"
 	}
-	return strings.TrimSpace(string(text)) + "/healthz?live", filepath.Join(data, datadir.CertificateFile)
+	return strings.TrimSpace(api) + "/healthz?live"
+}
+
+// repeatFor calls check until it succeeds, or has failed for the given time.
+func repeatFor(ctx context.Context, wait time.Duration, check func(context.Context) error) error {
+	const pause = 100 * time.Millisecond
+	began := time.Now()
+	for {
+		err := check(ctx)
+		switch {
+		case err == nil || wait <= 0:
+			return err
+		case time.Since(began) >= wait || !retry.Wait(ctx.Done(), pause):
+			return fmt.Errorf("%w (waited for %s)", err, time.Since(began).Round(pause))
+		}
+	}
 }
 
 func healthcheck(ctx context.Context, url, pinned string, server *tlsFlags) error {
