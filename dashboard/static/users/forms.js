@@ -24,6 +24,7 @@ export const forms = {
       h('div', { class: 'form' }, password),
       h('p', { class: 'quiet' }, user.has_password ? 'Changing the password disconnects the clients that logged in with the old one.'
         : 'This user has no password, and must be authenticated by a certificate or by another backend.'),
+      user.old_password_until && h('p', { class: 'quiet' }, `The previous password is valid until ${new Date(user.old_password_until).toLocaleString()}, or until the password is changed again.`),
       h('div', { class: 'form' }, checkbox(user, 'disabled', 'Disabled'), checkbox(user, 'read_only', 'Read-only (cannot publish)'))),
     aclEditor(user), ...tenancy.own ? [] : [linksEditor(user, 'role'), linksEditor(user, 'group')],
   ],

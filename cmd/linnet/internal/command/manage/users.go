@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -100,6 +101,9 @@ type databaseObject struct {
 	Password      string `json:"password,omitempty"`
 	HasPassword   bool   `json:"has_password,omitempty"`
 	DenyWildcards bool   `json:"deny_wildcards,omitempty"`
+
+	KeepOldSeconds *int64    `json:"keep_old_password_seconds,omitempty"`
+	OldUntil       time.Time `json:"old_password_until,omitzero"`
 }
 
 func (o *databaseObject) name() string { return cmp.Or(o.Username, o.Name) }

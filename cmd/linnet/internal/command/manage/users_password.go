@@ -2,10 +2,13 @@ package manage
 
 import (
 	"context"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 )
 
@@ -50,17 +53,37 @@ func (f *passwordFlags) print(std cli.Streams, username string, asJSON bool) err
 }
 
 func (c objectCommands) passwd() *cobra.Command {
-	f, password := &apiFlags{}, &passwordFlags{}
-	cmd := c.command("passwd NAME", "Set a user's password", "Set a user's password, and disconnect the clients that logged in with the old one.\n\n"+promptHelp, f,
+	f, password, keepOld, endOld := &apiFlags{}, &passwordFlags{}, time.Duration(0), false
+	cmd := c.command("passwd NAME", "Set a user's password", "Set a user's password, and disconnect the clients that logged in with the old one.\n"+
+		"With --keep-old, that happens after the given time, and both are valid until then.\n\n"+promptHelp, f,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			if err := editResource(ctx, api, c.path(args[0]), func(o *databaseObject) error { return password.read(c.std, o) }); err != nil {
-				return err
+			switch {
+			case endOld && (keepOld != 0 || password.generate || password.file != ""):
+				return cli.Usagef("--end-old sets no password, and cannot be combined with the flags that do")
+			case keepOld < 0 || keepOld > userdb.MaximumKeepOldPassword:
+				return cli.Usagef("--keep-old must be between 0 and 90d")
 			}
-			if password.generate {
+			err := editResource(ctx, api, c.path(args[0]), func(o *databaseObject) error {
+				if keepOld > 0 || !o.OldUntil.IsZero() { // earlier releases refuse the field
+					o.KeepOldSeconds = new(int64(keepOld / time.Second))
+				}
+				if endOld {
+					return nil
+				}
+				return password.read(c.std, o)
+			})
+			switch {
+			case err != nil:
+				return err
+			case password.generate:
 				return password.print(c.std, args[0], f.json)
+			case endOld:
+				return c.report(f, args[0], "has no valid old password")
 			}
 			return c.report(f, args[0], "has a new password")
 		})
 	password.define(cmd)
+	cmdline.DurationVar(cmd.Flags(), &keepOld, "keep-old", 0, "how long the old password stays valid, such as 7d; at most 90d")
+	cmd.Flags().BoolVar(&endOld, "end-old", false, "revoke a password that --keep-old has kept, and leave the current one")
 	return cmd
 }

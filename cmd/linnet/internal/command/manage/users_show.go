@@ -65,6 +65,7 @@ func (o *databaseObject) status() string {
 		{string(o.LoginMethod) + " only", o.LoginMethod.Limited()},
 		{"read-only", o.ReadOnly},
 		{"no password", o.Username != "" && !o.HasPassword},
+		{"old password valid", !o.OldUntil.IsZero()},
 		{"denies wildcard subscriptions", o.DenyWildcards},
 	} {
 		if s.applies {
@@ -123,6 +124,9 @@ func (c objectCommands) print(ctx context.Context, api *apiClient, name string, 
 	}
 	if !o.Expires.IsZero() {
 		fields = append(fields, [2]string{"expires", o.Expires.UTC().Format(time.RFC3339)})
+	}
+	if !o.OldUntil.IsZero() {
+		fields = append(fields, [2]string{"old password", "valid until " + o.OldUntil.UTC().Format(time.RFC3339)})
 	}
 	for i, rule := range o.Rules {
 		fields = append(fields, [2]string{"rule " + digits(i+1), ruleText(rule)})

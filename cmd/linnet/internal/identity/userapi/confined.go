@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 )
@@ -49,6 +50,9 @@ func (r *routes) parseAccount(ctx context.Context, a *account) (*userdb.User, er
 		}
 		r.tenantHashing.Lock()
 		defer r.tenantHashing.Unlock()
+	}
+	if a.KeepOldSeconds != nil {
+		a.KeepOldPassword = new(time.Duration(*a.KeepOldSeconds) * time.Second)
 	}
 	current := ""
 	if a.Password != "" && r.db != nil { // Setup has no database

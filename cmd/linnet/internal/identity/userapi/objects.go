@@ -25,6 +25,9 @@ type account struct {
 	userdb.User
 	Password    string `json:"password,omitempty" maxLength:"65535" writeOnly:"true" doc:"A new password. Without this or password_hash, PUT does not change the password."`
 	HasPassword bool   `json:"has_password,omitempty" readOnly:"true"`
+
+	KeepOldSeconds *int64    `json:"keep_old_password_seconds,omitempty" minimum:"0" maximum:"7776000" nullable:"false" writeOnly:"true" doc:"How long the password that this PUT replaces stays valid. If the password does not change, this can only shorten that time, and 0 ends it. An import ignores it."`
+	OldUntil       time.Time `json:"old_password_until,omitzero" readOnly:"true" doc:"When the previous password stops being valid. Omitted if it is not valid."`
 }
 
 // hash replaces the password with its hash. current is the user's stored hash, or "".
@@ -58,7 +61,7 @@ func (r *routes) users() *collection[userdb.User, account] {
 		kind: userdb.KindUser, list: (*userdb.DB).Users, get: (*userdb.DB).User,
 		identify: func(u *userdb.User) (string, uint64) { return u.Name, u.Version },
 		view: func(u *userdb.User) account {
-			a := account{User: *u, HasPassword: u.PasswordHash != ""}
+			a := account{User: *u, HasPassword: u.PasswordHash != "", OldUntil: u.OldPasswordUntil}
 			a.PasswordHash, a.CertificatesFrom = "", time.Time{} // earlier commands cannot edit a user with an unknown field
 			return a
 		},
@@ -257,6 +260,9 @@ func (c *collection[T, V]) accept(ctx context.Context, r *routes, v *V) (*T, err
 		r.Audit(ctx, nameAttr(name), slog.String("content", auditText(c.view(o))))
 		if u, ok := any(o).(*userdb.User); ok && u.PasswordHash != "" {
 			r.Audit(ctx, slog.Bool("password_set", true))
+		}
+		if u, ok := any(o).(*userdb.User); ok && u.KeepOldPassword != nil {
+			r.Audit(ctx, slog.Duration("keep_old_password", *u.KeepOldPassword))
 		}
 	}
 	return o, err

@@ -3,6 +3,7 @@ package userdb
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 	"weak"
 )
@@ -34,6 +35,8 @@ type state struct {
 	rules   ruleList
 
 	roles, groups, anonymous, common, enforced []edge
+
+	oldHint atomic.Uint32 // see Backend.verify
 }
 
 // edge is a link to a node.
@@ -128,10 +131,13 @@ func (db *DB) reloadLocked(nodes []*node) (changed bool) {
 	return len(next) > 0
 }
 
-// expires returns when a user expires, or zero.
+// expires returns when a user or its old password expires next. If neither does, the result is zero or in the past.
 func (s *state) expires() time.Time {
 	if s.record == nil {
 		return time.Time{}
+	}
+	if until := s.Old.validUntil(); !until.IsZero() && (until.Before(s.Expires) || !s.Expires.After(time.Now())) {
+		return until
 	}
 	return s.Expires
 }

@@ -32,20 +32,20 @@ func (b *Backend) Authenticate(_ context.Context, r *auth.Request) (mqtt.Decisio
 	if why := s.refusal(r.ClientID); why != "" {
 		return mqtt.Deny, why, nil
 	}
-	d, err := b.Guard.Verify(r.Client, r.Packet)
+	d, hash, err := b.verify(r, bound, s)
 	if d == mqtt.Allow { // if the password has changed meanwhile, Recheck disconnects the client
-		r.Client.SetValue(b.DB, &binding{user: bound.user, hash: s.Hash})
+		r.Client.SetValue(b.DB, &binding{user: bound.user, hash: hash})
 	}
 	return d, sourceName, err
 }
 
-// Recheck decides whether a client has logged in with the current password.
+// Recheck decides whether a client has logged in with a password that is still valid.
 func (b *Backend) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
 	bound, s, err := b.userOf(r.Client, r.Username)
 	switch {
 	case err != nil || !s.hasPassword():
 		return mqtt.Pass, "", err
-	case bound.hash != s.Hash:
+	case !s.accepts(bound.hash):
 		return mqtt.Deny, "the password of " + describe(s.key) + " has changed", nil
 	}
 	return mqtt.Allow, sourceName, nil
@@ -127,10 +127,14 @@ func accountOf(username, hash string) string {
 
 // Account returns the account that a client claims. If the user cannot be read, it is that of an unknown user.
 func (p Passwords) Account(cl *mqtt.Client, username string) string {
-	if _, s, err := p.DB.userOf(cl, username); err == nil && s.hasPassword() {
+	switch bound, s, err := p.DB.userOf(cl, username); {
+	case err != nil || !s.hasPassword():
+		return accountOf(username, "")
+	case s.accepts(bound.tried):
+		return accountOf(username, bound.tried)
+	default:
 		return accountOf(username, s.Hash)
 	}
-	return accountOf(username, "")
 }
 
 // hash returns the password hash of an account, or "" if there is no such account.
@@ -140,10 +144,15 @@ func (p Passwords) hash(account string) (string, error) {
 	}
 	username := account[len(accountPrefix)+digestLength:]
 	_, s, err := p.DB.userOf(nil, username)
-	if err != nil || !s.hasPassword() || accountOf(username, s.Hash) != account {
+	switch {
+	case err != nil || !s.hasPassword():
 		return "", err
+	case accountOf(username, s.Hash) == account:
+		return s.Hash, nil
+	case s.Old.isValid() && accountOf(username, s.Old.Hash) == account:
+		return s.Old.Hash, nil
 	}
-	return s.Hash, nil
+	return "", nil
 }
 
 // Encoded returns the password hash of an account, or "" if there is no such account.

@@ -90,6 +90,10 @@ type User struct {
 	// Certificates are those from the broker's CA that are valid for the user. Only Tx.SetCertificates changes them, so
 	// they are neither exported nor imported.
 	Certificates []Certificate `json:"-"`
+	// OldPasswordUntil is when the password before the current one stops being valid, or zero if it is not valid. A write ignores it.
+	OldPasswordUntil time.Time `json:"-"`
+	// KeepOldPassword, if set, specifies for one write how long the password that it replaces stays valid; see oldpassword.go.
+	KeepOldPassword *time.Duration `json:"-"`
 
 	byTenant bool // see RestrictAsTenant
 }

@@ -96,6 +96,7 @@ type record struct {
 	CertificatesFrom time.Time   `json:"certificates_from,omitzero"`
 
 	Certificates []Certificate `json:"certificates,omitempty"`
+	Old          oldPassword   `json:"old_password,omitzero"`
 
 	Defaults  Defaults `json:"defaults,omitzero"`
 	Anonymous []link   `json:"anonymous,omitempty"` // at most one
@@ -255,6 +256,7 @@ func (r *record) user(name string) *User {
 		Name: name, Labels: r.Labels, PasswordHash: r.Hash, ClientID: r.ClientID, Disabled: r.Disabled, ReadOnly: r.ReadOnly, Expires: r.Expires,
 		Rules: r.Rules, Roles: plainLinks(r.Roles), Groups: plainLinks(r.Groups), Tenant: r.Tenant, Operator: r.Operator, Version: r.version,
 		LoginMethod: r.LoginMethod, SetByTenant: r.SetByTenant, CertificatesFrom: r.CertificatesFrom, Certificates: r.Certificates,
+		OldPasswordUntil: r.Old.validUntil(),
 	}
 }
 

@@ -13,6 +13,8 @@ const sourceName = "user database"
 type binding struct {
 	user *node
 	hash string // that the client's password has matched, if any
+
+	tried string // the hash that the password is being compared with, while the user has two
 }
 
 // Detach keeps the delayed messages of a client from holding its user in memory.

@@ -191,6 +191,9 @@ func (tx *Tx) put(o Object, mode putMode) error {
 	}
 	previous, _ := decode(key, current) // a damaged record can be replaced
 	if u, ok := o.(*User); ok {
+		if r.Old, err = u.oldPasswordAfter(previous); err != nil {
+			return err
+		}
 		r.SetByTenant = u.tenantsRestrictions(previous)
 		r.Locked = r.Tenant != "" && slices.ContainsFunc(u.restrictions(), func(name string) bool { return !slices.Contains(r.SetByTenant, name) })
 	}
