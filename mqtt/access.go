@@ -28,6 +28,7 @@ func (p *publisher) authorize(set *hookSet, pk *packets.Publish, sampled bool) e
 	}
 	if isSystemTopic(topic) {
 		if c.isBridgeStateTopic(topic, pk.Payload) {
+			c.notifyBridgeState(set, pk)
 			return nil
 		}
 		p.traffic.denied++

@@ -34,3 +34,13 @@ func (c *Client) isBridgeStateTopic(topic string, payload []byte) bool {
 		topic == "$SYS/broker/connection/"+name+"/state" &&
 		(string(payload) == "0" || string(payload) == "1")
 }
+
+// notifyBridgeState calls the OnBridgeState hooks, but not for this broker's own bridges or for a Will.
+func (c *Client) notifyBridgeState(set *hookSet, pk *packets.Publish) {
+	if c.isCollector || c.conn == nil || c.Ending() {
+		return
+	}
+	for _, notify := range set.onBridgeState {
+		notify(c, pk)
+	}
+}

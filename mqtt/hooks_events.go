@@ -320,6 +320,12 @@ type OnWill interface {
 	OnWill(c *Client, will *packets.Will) (*packets.Will, error)
 }
 
+// OnBridgeState is called when a connected client, which is usually another broker's bridge, publishes "1" or "0" on
+// $SYS/broker/connection/CLIENTID/state. The rules of OnPublish about keeping the packet apply here too, and also to its strings.
+type OnBridgeState interface {
+	OnBridgeState(c *Client, pk *packets.Publish)
+}
+
 // OnWillSent is called after a Will Message has been published.
 type OnWillSent interface {
 	OnWillSent(c *Client, pk *packets.Publish)

@@ -75,6 +75,7 @@ type hookSet struct {
 	onPacketIDExhausted  []func(*Client, *packets.Publish)
 	onWill               []func(*Client, *packets.Will) (*packets.Will, error)
 	onWillSent           []func(*Client, *packets.Publish)
+	onBridgeState        []func(*Client, *packets.Publish)
 	onClientExpired      []func(*Client)
 	onRetainedExpired    []func(string)
 	storedClients        []func() ([]StoredClient, error)
@@ -176,6 +177,7 @@ var events = []event{
 	on("OnQosDropped", func(s *hookSet) *[]func(*Client, *packets.Publish) { return &s.onQosDropped }, func(h OnQosDropped) func(*Client, *packets.Publish) { return h.OnQosDropped }),
 	on("OnPacketIDExhausted", func(s *hookSet) *[]func(*Client, *packets.Publish) { return &s.onPacketIDExhausted }, func(h OnPacketIDExhausted) func(*Client, *packets.Publish) { return h.OnPacketIDExhausted }),
 	on("OnWill", func(s *hookSet) *[]func(*Client, *packets.Will) (*packets.Will, error) { return &s.onWill }, func(h OnWill) func(*Client, *packets.Will) (*packets.Will, error) { return h.OnWill }),
+	on("OnBridgeState", func(s *hookSet) *[]func(*Client, *packets.Publish) { return &s.onBridgeState }, func(h OnBridgeState) func(*Client, *packets.Publish) { return h.OnBridgeState }),
 	on("OnWillSent", func(s *hookSet) *[]func(*Client, *packets.Publish) { return &s.onWillSent }, func(h OnWillSent) func(*Client, *packets.Publish) { return h.OnWillSent }),
 	on("OnClientExpired", func(s *hookSet) *[]func(*Client) { return &s.onClientExpired }, func(h OnClientExpired) func(*Client) { return h.OnClientExpired }),
 	on("OnRetainedExpired", func(s *hookSet) *[]func(string) { return &s.onRetainedExpired }, func(h OnRetainedExpired) func(string) { return h.OnRetainedExpired }),

@@ -130,6 +130,8 @@ type clientAPI struct {
 	recorder  *recorder.Recorder
 	principal principals
 	users     DeviceUsers // may be nil
+
+	onRetired []func(ctx context.Context, clientID string) error
 }
 
 func (api *clientAPI) register(a huma.API) {

@@ -152,6 +152,11 @@ func (api *clientAPI) retire(ctx context.Context, in *retireInput) (*apitypes.Wa
 	if err != nil && !errors.Is(err, mqtt.ErrNoSession) {
 		return nil, problemOf(fmt.Errorf("cannot delete the session, so retire the device again: %w", err))
 	}
+	for _, forget := range api.onRetired {
+		if err := forget(ctx, in.ClientID); err != nil {
+			return nil, problemOf(fmt.Errorf("retire the device again: %w", err))
+		}
+	}
 	api.recorder.ForgetDevice(in.ClientID)
 	return Warn(warnings), nil
 }

@@ -61,6 +61,9 @@ var confinedRoutes = map[string]bool{
 	"PUT /api/v1/user-database/users/{name}":    true,
 	"DELETE /api/v1/user-database/users/{name}": true,
 
+	"GET /api/v1/sites":                true,
+	"DELETE /api/v1/sites/{client_id}": true,
+
 	"GET /api/v1/certificates":          true,
 	"POST /api/v1/certificates":         true,
 	"DELETE /api/v1/certificates":       true,

@@ -24,8 +24,8 @@ type confinedCall struct {
 
 const otherClient = "/clients/@acme-hidden%2Fc"
 
-// confinedCalls has requests for each operation in confinedRoutes, for the data of populateTenants. Package userapi
-// tests its own routes.
+// confinedCalls has requests for each operation in confinedRoutes, for the data of populateTenants. Packages userapi
+// and sites test their own routes.
 var confinedCalls = map[string][]confinedCall{
 	"listTenants": {{"/tenants", "", 200, `"total":1}`}},
 	"getTenant":   {{"/tenants/acme", "", 200, `"connections":1`}, {"/tenants/acme-hidden", "", 404, ""}},

@@ -125,6 +125,11 @@ func (h Host) ReviewUsers(review func(username string) []string) { h.users.revie
 // SetDeviceUsers lets retiring a device include its user.
 func (h Host) SetDeviceUsers(users DeviceUsers) { h.clients.users = users }
 
+// OnClientRetired adds a step to retiring a device, after its session has been deleted. Call it while registering routes.
+func (h Host) OnClientRetired(forget func(ctx context.Context, clientID string) error) {
+	h.clients.onRetired = append(h.clients.onRetired, forget)
+}
+
 // SetUserRemoved tells the list of clients that a user was deleted, or can log in again.
 func (h Host) SetUserRemoved(username string, removed bool) {
 	h.handler.recorder.SetUserRemoved(username, removed)

@@ -9,6 +9,7 @@ import { overview } from './pages/overview.js';
 import { clients } from './pages/clients.js';
 import { client } from './pages/client.js';
 import { topics } from './pages/topics.js';
+import { sites } from './pages/sites.js';
 import { subscriptions } from './pages/subscriptions.js';
 import { retained } from './pages/retained.js';
 import { delayed } from './pages/delayed.js';
@@ -77,6 +78,7 @@ const pages = {
   rule: { title: 'Rule', open: rule, needs: ['admin'], below: 'rules', help: 'rules.html' },
   bridges: { title: 'Bridges', group: 'Integration', open: bridges, help: 'bridges.html', useful: async () => who.scopes.includes('admin') || (await get('bridges')).bridges.length > 0 || (await get('refused')).bridges.length > 0 || (await get('sources')).sources.length > 0 },
   bridge: { title: 'Bridge', open: bridge, needs: ['admin'], below: 'bridges', help: 'dashboard.html#create-and-edit-bridges-and-histories' },
+  sites: { title: 'Sites', group: 'Integration', open: sites, help: 'remote-sites.html', useful: async () => (await get('sites', { limit: 1 })).total > 0 },
   try: { title: 'Test client', group: 'Tools', open: tryOut, needs: ['read', 'publish'] },
   why: { title: 'Diagnose', group: 'Tools', tab: 'Delivery', open: why, help: 'diagnose.html' },
   history: { title: 'Connection log', below: 'why', tab: 'Connection log', open: connectionLog, help: 'diagnose.html#connection-and-change-logs' },
@@ -97,7 +99,7 @@ const pages = {
 const hasSettings = () => get('config/changes').then(() => true, () => false);
 
 /** The only pages for a login that is confined to a tenant. */
-const confinedPages = ['overview', 'clients', 'client', 'subscriptions', 'topics', 'retained', 'delayed', 'try', 'users'];
+const confinedPages = ['overview', 'clients', 'client', 'subscriptions', 'topics', 'retained', 'delayed', 'sites', 'try', 'users'];
 
 /** @param {string} name */
 const offered = (name) => !who.tenant || confinedPages.includes(name);

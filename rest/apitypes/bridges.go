@@ -23,6 +23,7 @@ type Bridge struct {
 	WaitingBytesMaximum int64     `json:"waiting_bytes_maximum"`
 	Inflight            int       `json:"inflight" doc:"Queued messages that have been sent but not yet acknowledged."`
 	Oldest              time.Time `json:"oldest,omitzero" doc:"When the oldest queued message arrived. Omitted if the queue is empty or the time is unknown."`
+	BacklogProgress
 
 	Forwarded int64            `json:"forwarded" doc:"Messages and events that the target has acknowledged."`
 	Received  int64            `json:"received" doc:"Messages received from the target."`

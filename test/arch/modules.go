@@ -8,7 +8,7 @@ var modules = []struct{ root, users patterns }{
 	{"github.com/cockroachdb/pebble/v2", "hooks/storage/pebble"},
 	{"github.com/cockroachdb/pebble/v2/vfs", "~/operations/* ~/replication/cluster test/crash"},
 	{"github.com/coreos/go-oidc/v3", "~/identity/adminauth"},
-	{"github.com/danielgtaylor/huma/v2", "rest ~/identity/brokerca ~/identity/userapi ~/integration/bridges ~/operations/alarms ~/operations/configapi"},
+	{"github.com/danielgtaylor/huma/v2", "rest ~/identity/brokerca ~/identity/userapi ~/integration/bridges ~/integration/sites ~/operations/alarms ~/operations/configapi"},
 	{"github.com/dgraph-io/badger", "hooks/storage/badger"},
 	{"github.com/expr-lang/expr", "hooks/rules/... internal/optionalfield"},
 	{"github.com/fxamacker/cbor/v2", "internal/payload"},

@@ -59,9 +59,7 @@ func (t *Target) begin(c *conn) (up bool) {
 	t.conn = c
 	t.marking.Store(c.version == packets.V5)
 	if t.sendsState() {
-		state := t.state(true)
-		state.Retain = c.retain
-		c.append(state)
+		c.append(t.onlineState(c))
 	}
 	up = t.subscribeInbound(c)
 	t.outbox.rewind()

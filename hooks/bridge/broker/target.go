@@ -85,6 +85,8 @@ type Target struct {
 	pacer         pacer
 	fruitless     int      // see maxFruitless
 	formerFilters []string // the inbound filters of earlier configurations
+
+	report []packets.UserProperty // see Report
 }
 
 var _ bridge.Target = (*Target)(nil)

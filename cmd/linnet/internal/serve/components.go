@@ -48,6 +48,7 @@ func components() []component {
 		{stage: managementStage, prepare: prepareStoredChanges},
 		{stage: managementStage, prepare: prepareDifferences},
 		{stage: managementStage, prepare: prepareDatabaseSetup},
+		{stage: managementStage, prepare: prepareSites},
 		{stage: managementStage, prepare: prepareAdminAuth, reads: "admin"},
 		{stage: managementStage, prepare: prepareAlarms, reads: "alarms"}, // collects the alarms of those above
 		{stage: managementStage, prepare: prepareMutes},

@@ -119,6 +119,8 @@ var examples = map[string][]string{
 		"linnet alarms",
 		"linnet alarms --past",
 	},
+	"sites":        {"linnet sites", "linnet sites --offline"},
+	"sites retire": {"linnet sites retire north"},
 	"healthcheck": {
 		"linnet healthcheck",
 		"linnet healthcheck broker.example.com:1883 --timeout 2s",

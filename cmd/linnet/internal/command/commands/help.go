@@ -24,7 +24,7 @@ var groupNames = []struct{ title, names string }{
 	{"Clients and messages", "clients sessions subscriptions consumers topics retained history delayed"},
 	{"Monitoring and troubleshooting", "status stats top alarms connections drops why trace log-level changes diagnose"},
 	{"Security", "users groups roles tenants passwd acl certs accounts keys bans"},
-	{"Data integration", "rules bridges sources"},
+	{"Data integration", "rules bridges sites sources"},
 	{"Clustering and storage", "cluster backup restore backups store"},
 	{"Other commands", "completion version"},
 }

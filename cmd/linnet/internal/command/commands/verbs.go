@@ -11,7 +11,7 @@ var listings = map[string]string{
 	"accounts": "dashboard accounts", "alarms": "alarms", "backups": "backups", "bridges refused": "dead-lettered messages",
 	"changes": "the entries of the audit log", "clients": "connected clients", "connections": "the entries of the connection log",
 	"delayed": "delayed messages", "drops": "dropped messages", "history": "message histories", "keys": "API keys", "listeners": "listeners",
-	"retained": "retained messages", "sessions": "sessions", "sources": "message sources", "subscriptions": "subscriptions",
+	"retained": "retained messages", "sessions": "sessions", "sites": "sites", "sources": "message sources", "subscriptions": "subscriptions",
 	"topics": "one level of the topic tree", "consumers": "consumer groups", "consumers dead-letters": "dead letters",
 }
 
@@ -20,7 +20,7 @@ var aliases = map[string]string{
 	"bans remove": "delete", "bridges refused get": "show", "bridges try": "test", "cluster remove": "delete",
 	"cluster status": "list show", "config show": "list", "history": "histories", "keys create": "add", "keys revoke": "delete",
 	"passwd add": "set", "retained get": "show", "rules try": "test",
-	"subscriptions remove": "delete", "tenants create": "add", "consumers dead-letters get": "show",
+	"sites retire": "delete", "subscriptions remove": "delete", "tenants create": "add", "consumers dead-letters get": "show",
 	"bridges": "bridge", "clients": "client", "listeners": "listener", "rules": "rule", "users": "user", "consumers": "consumer",
 }
 

@@ -89,7 +89,7 @@ func bridgeCells(b *apitypes.Bridge) []string {
 		drops += ", " + digits(b.Refused) + " dead-lettered"
 	}
 	return []string{
-		b.Name, b.Target, state, digits(b.Waiting), since(b.Oldest), digits(forwarded), digits(received), drops, cmp.Or(b.RetainedSync, "-"), lastError,
+		b.Name, b.Target, state, digits(b.Waiting) + describeProgress(b.BacklogProgress), since(b.Oldest), digits(forwarded), digits(received), drops, cmp.Or(b.RetainedSync, "-"), lastError,
 	}
 }
 

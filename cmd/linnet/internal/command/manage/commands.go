@@ -26,7 +26,7 @@ func Commands(std cli.Streams, tryRules TryRules) []*cobra.Command {
 	return []*cobra.Command{
 		newStatus(std), newLogLevel(std), newAccounts(std), newListeners(std),
 		newClients(std), newSessions(std), newSubscriptions(std), newTopics(std), newRetained(std), newMessageHistory(std), newConsumers(std), newDelayed(std),
-		newKeys(std), newBans(std), newBridges(std), newSources(std), newAlarms(std), newConnections(std), newChanges(std), newRules(std, tryRules), newBackup(std), newReload(std), newUpgrade(std), newStats(std), newWhy(std), newTrace(std), newTop(std),
+		newKeys(std), newBans(std), newBridges(std), newSites(std), newSources(std), newAlarms(std), newConnections(std), newChanges(std), newRules(std, tryRules), newBackup(std), newReload(std), newUpgrade(std), newStats(std), newWhy(std), newTrace(std), newTop(std),
 		newUsers(std), newGroups(std), newRoles(std), newTenants(std), newDrops(std), newHealthcheck(), newBackups(std), newDiagnose(std),
 	}
 }

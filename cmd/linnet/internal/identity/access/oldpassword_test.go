@@ -10,6 +10,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/faketime"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // rotation is the model of one user's passwords, which are identified by their index.
@@ -41,7 +42,7 @@ func TestOldPasswordHistories(t *testing.T) {
 	for i := range passwords {
 		passwords[i], hashes[i], _ = passwd.NewSecret()
 	}
-	for seed := range uint64(8) {
+	for _, seed := range need.Seeds(t, 2, 8, 100) {
 		synctest.Test(t, func(t *testing.T) {
 			const path = " /user-database/users/site"
 			b := newConfiguredBroker(t, "listeners: [{id: memory}]\naccess: {user_database: true, password_file: DIR/users}", "")

@@ -21,6 +21,8 @@ type Set struct {
 	formats formats
 	stalls  map[string]stall // by name; only Alarms uses it
 	rules   *Rules           // see Rules.PauseWith; may be nil
+
+	backlogs backlogs
 }
 
 // New returns a set without bridges for a server. Prepare adds them.

@@ -20,6 +20,7 @@ func (set *Set) List() []apitypes.Bridge {
 		one.Target = b.config.Target()
 		one.WaitingMaximum, one.WaitingBytesMaximum = cmp.Or(q.MaximumMessages, one.WaitingMaximum), cmp.Or(q.MaximumBytes, one.WaitingBytesMaximum) // without a burst
 		one.Addresses, one.Filters = addressesOf(&b.config), filtersOf(&b.config)
+		one.BacklogProgress = set.backlogs.progressOf(&one)
 		one.Forwarded += set.forwardedByRules(b.name)
 		list = append(list, one)
 	}
