@@ -9,6 +9,7 @@ import { ago, bytes, count, counted, date, duration, now, rate, visible } from '
 import { to } from '../route.js';
 import { verdict } from '../verdict.js';
 import { refusedCard } from './refused.js';
+import { progress } from './sites.js';
 import { sourcesCard } from './sources.js';
 
 /** @type {Record<string, string>} */
@@ -149,6 +150,7 @@ function card({ may }, name, refresh) {
         ['Status', h('span', { class: b.paused ? 'warn' : working(b) ? 'good' : 'bad' }, standing(b))],
         ['Queued', gauge('Queued', b.waiting, b.waiting_maximum < 2 ** 31 - 1 ? b.waiting_maximum : 0, count)],
         b.waiting_bytes > 0 && ['Queue size', gauge('Queue size', b.waiting_bytes, b.waiting_bytes_maximum, bytes)],
+        !!b.backlog_rate && ['Catching up', progress(b)],
         b.waiting > 0 && !!b.oldest && ['Oldest message', ago(b.oldest)],
         ['Forwarded', flow('forwarded')],
         (b.target === 'mqtt' || b.received > 0) && ['Received', flow('received')],

@@ -26,11 +26,16 @@ export function sites({ root, signal, may }) {
   });
 }
 
+/**
+ * How fast a backlog is being forwarded.
+ * @param {{backlog_rate?: number, remaining_seconds?: number}} p
+ */
+export const progress = (p) => `${rate(p.backlog_rate ?? 0)}/s, ${p.remaining_seconds ? `${duration(p.remaining_seconds)} left` : 'not shrinking'}`;
+
 /** @param {API.Site} site */
 function backlog({ connected, report }) {
   if (!report) return '–';
-  if (!connected || !report.backlog_rate) return count(report.queued);
-  return `${count(report.queued)} (${rate(report.backlog_rate)}/s, ${report.remaining_seconds ? `${duration(report.remaining_seconds)} left` : 'not shrinking'})`;
+  return connected && report.backlog_rate ? `${count(report.queued)} (${progress(report)})` : count(report.queued);
 }
 
 /**
@@ -40,7 +45,7 @@ function backlog({ connected, report }) {
  */
 function columns(admin, changed) {
   const retire = async (/** @type {API.Site} */ s) => {
-    if (!await ask('Retire the site?', `${visible(s.client_id)} leaves this list, and its alarm ends. Its session and user stay, and it is listed again if it returns.`, 'Retire')) return;
+    if (!await ask('Retire the site?', `${visible(s.client_id)} leaves this list, and its alarm ends. Its session and user stay, and it is listed again if it returns.`, 'Retire site')) return;
     await attempt(async () => {
       await send('DELETE', `sites/${encodeURIComponent(s.client_id)}`);
       return 'Retired.';

@@ -9,7 +9,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/sites"
 	"github.com/linnetmq/linnet/hooks/bridge"
-	remote "github.com/linnetmq/linnet/hooks/bridge/broker"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -49,7 +48,7 @@ func (set *Set) sampleBacklogs(alarms func() []apitypes.Alarm) {
 			next[b.name] = set.backlogs.of(b.name).after(&s)
 			report.Queued, report.QueuedBytes, report.BacklogProgress = int64(s.Waiting), s.WaitingBytes, next[b.name].progress()
 		}
-		if target, ok := b.hook.Options().Target.(*remote.Target); ok && m.State != "here" && m.State != "off" && m.StateTopic == "" {
+		if target, ok := b.hook.Options().Target.(*watchedTarget); ok && m.State != "here" && m.State != "off" && m.StateTopic == "" {
 			report.Alarms = names()
 			target.Report(sites.Properties(&report))
 		}
