@@ -10,7 +10,7 @@ export CGO_ENABLED=0 # like a release: with cgo, the store has another allocator
 . scripts/acceptance-results.sh
 
 # The searches come first, because a fix for what they find outdates all earlier results.
-all=(histories seeds tenants configuration cluster users upgrade matrix bridges liveness regression soak fuzz rabbitmq repairs
+all=(histories seeds tenants configuration cluster users upgrade matrix bridges sites liveness regression soak fuzz rabbitmq repairs
 	dashboard openapi keycloak samba kafka rocketmq http doors paho smallbox vm apps wine helm install)
 searches='histories seeds tenants configuration cluster fuzz'
 fuzz_time=60s
@@ -52,6 +52,7 @@ run() {
 	soak) long TestSoak -tags acceptance ./test/crash ;;
 	liveness) long TestLiveness ./test/crash ;;
 	bridges) long . ./test/crash/refusing ;;
+	sites) long . -tags acceptance ./test/crash/sites ;;
 	rabbitmq) long TestRefusedOverKills ./hooks/bridge/rabbitmq ;;
 	dashboard) "$GO" test -C dashboard/browser -mod=mod -tags acceptance -count 1 -timeout 40m -run 'TestCrowd|TestSlowLine' -v "${flags[@]}" . ;;
 	samba) scripts/install-test-needs.sh samba && long TestSamba -tags acceptance -exec 'unshare --net' ./cmd/linnet/internal/identity/ldapauth ;;
