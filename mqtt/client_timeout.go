@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/hangup"
+	"github.com/linnetmq/linnet/internal/tcpprogress"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -43,7 +44,27 @@ func (c *Client) expireKeepAlive(due instant) {
 		c.server.watchKeepAlive(c)
 		return
 	}
+	if c.renewForDownload() {
+		return
+	}
 	c.stop(protocolErrorf(packets.ErrKeepAliveTimeout, "no packet received within 1.5 times the Keep Alive of %d s", c.keepAlive))
+}
+
+// downloadKey is the key of the tcpprogress.Watch of a client whose Keep Alive was extended.
+type downloadKey struct{}
+
+// renewForDownload sets the timer again and returns true if the client's link is still carrying a backlog of output.
+// Many clients send nothing until they have read a whole packet, and would never get a large one over a slow link.
+func (c *Client) renewForDownload() bool {
+	watch, _ := c.Value(downloadKey{}).(tcpprogress.Watch)
+	progress := watch.Check(c.conn)
+	left := c.keepAliveTimeout() - instant(progress.Idle)
+	if !progress.Sending || left <= 0 {
+		return false
+	}
+	c.SetValue(downloadKey{}, watch)
+	c.server.deadlines.Set(&c.deadline, c.server.clock.Now()+left)
+	return true
 }
 
 var errConnectTimeout = errors.New("timed out waiting for CONNECT")

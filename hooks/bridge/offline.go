@@ -175,6 +175,11 @@ func (q *queueControl) OnlineSince() time.Time {
 	return q.since
 }
 
+var _ TransferReporter = (*queueControl)(nil)
+
+// ReportTransfer implements TransferReporter.
+func (q *queueControl) ReportTransfer() { q.forwarder.progress.begin() }
+
 // Retained implements OfflineState.
 func (q *queueControl) Retained(topic string) (m mqtt.RetainedMessage, inbound bool) {
 	m, ok := q.bridge.server.RetainedMessage(topic)

@@ -21,6 +21,12 @@ type RedeliveryLink interface {
 	PublishRedelivered(pk *packets.Publish, done func(error))
 }
 
+// TransferReporter is an OfflineState that keeps a slow target from counting as stalled.
+type TransferReporter interface {
+	// ReportTransfer reports that bytes of a large message have moved.
+	ReportTransfer()
+}
+
 // BacklogKeeper is a Link whose queue may have messages that an outage must not discard.
 type BacklogKeeper interface {
 	// KeepsBacklog reports whether that applies to a message that the broker received at the given time.

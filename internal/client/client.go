@@ -18,7 +18,7 @@ import (
 // Client is a connection that a server has accepted. All methods may be called
 // from many goroutines.
 type Client struct {
-	conn      net.Conn
+	conn      *WatchedConn
 	reader    *packets.Reader
 	version   packets.Version
 	connack   *packets.Connack
@@ -55,13 +55,14 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 		conn.Close() // Connect owns conn
 		return nil, err
 	}
-	connack, reader, err := Handshake(ctx, conn, o.connect())
+	watched := Watch(conn)
+	connack, reader, err := Handshake(ctx, watched, o.connect())
 	if err != nil {
 		conn.Close() // the earlier error is the one that matters
 		return nil, err
 	}
 	c := &Client{
-		conn: conn, reader: reader, version: o.Version, connack: connack, accept: o.Accept,
+		conn: watched, reader: reader, version: o.Version, connack: connack, accept: o.Accept,
 		inbound: make(map[uint16]struct{}), aliases: make(map[uint16]string),
 		flows: make(map[uint16]*Flow), receiving: make(chan struct{}, 1), done: make(chan struct{}),
 	}
@@ -200,7 +201,7 @@ func (c *Client) finish(err error) {
 	case <-c.done:
 	default:
 		close(c.done)
-		c.conn.Close() // it may be closed by the server already
+		_ = c.conn.Close() // it may be closed by the server already
 	}
 }
 

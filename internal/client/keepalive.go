@@ -11,8 +11,8 @@ import (
 var errPingTimeout = errors.New("the server did not respond to PINGREQ within the keep alive interval")
 
 // ping keeps the connection alive [MQTT-3.1.2-20]: it sends PINGREQ when nothing was sent
-// for three quarters of the Keep Alive, and ends a connection on which nothing
-// came back for as long. Started by Connect, ends with the connection.
+// for three quarters of the Keep Alive, and ends a connection on which no bytes
+// have then moved for as long. Started by Connect, ends with the connection.
 func (c *Client) ping() {
 	period := c.keepAlive * 3 / 4
 	timer := time.NewTimer(period)
@@ -27,7 +27,8 @@ func (c *Client) ping() {
 		if c.unanswered.Load() && !pause.Sleep(pause.Grace(answerDue), nil, c.done) { // the answer may not have been read yet
 			return
 		}
-		if c.unanswered.Load() && !c.busy.Load() {
+		received, sent := c.conn.Progress() // the PINGREQ or its answer may be behind a large message
+		if c.unanswered.Load() && !c.busy.Load() && !received && !sent {
 			c.finish(errPingTimeout)
 			return
 		}

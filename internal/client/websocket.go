@@ -30,6 +30,9 @@ func newWebSocketConn(conn net.Conn, buffered *bufio.Reader) *webSocketConn {
 	return &webSocketConn{Conn: conn, in: buffered}
 }
 
+// NetConn implements conninfo.Wrapper.
+func (c *webSocketConn) NetConn() net.Conn { return c.Conn }
+
 // Read reads from the payload of data frames and answers control frames.
 func (c *webSocketConn) Read(p []byte) (int, error) {
 	for c.left == 0 {

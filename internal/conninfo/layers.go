@@ -92,3 +92,19 @@ func CloseWrite(conn net.Conn) error {
 	}
 	return errors.ErrUnsupported
 }
+
+// Control calls f with the file descriptor of the TCP socket under conn's layers, unless there is none or it is closed.
+func Control(conn net.Conn, f func(fd int)) {
+	for layer := range Layers(conn) {
+		switch c := layer.(type) {
+		case Controller:
+			_ = c.Control(func(fd int) error { f(fd); return nil }) // fails only if the socket is closed
+			return
+		case *net.TCPConn:
+			if raw, err := c.SyscallConn(); err == nil {
+				_ = raw.Control(func(fd uintptr) { f(int(fd)) }) // the same
+			}
+			return
+		}
+	}
+}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/client"
-	"github.com/linnetmq/linnet/internal/pause"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -19,6 +18,7 @@ import (
 // conn is a connection that the remote broker has accepted.
 type conn struct {
 	net.Conn
+	watched        *client.WatchedConn // a layer of Conn
 	reader         *packets.Reader
 	version        packets.Version
 	addrIndex      int // index into Target.servers
@@ -35,12 +35,15 @@ type conn struct {
 
 	cancel context.CancelCauseFunc
 	wake   chan struct{} // signals data to write; capacity 1, since one signal covers everything
-	heard  atomic.Bool   // a packet has arrived since the last PINGREQ
 	busy   atomic.Bool   // the reader is blocked on storing a message locally
 
-	// Owned by the writer.
-	pingedAt    time.Time // when the last PINGREQ was sent
-	unsentBytes int       // estimate of the bytes that are written but may not have reached the remote broker
+	gotPacket atomic.Bool  // a packet has arrived since the last checkProgress
+	written   atomic.Int64 // the bytes written since the last ping
+
+	// Owned by Target.keepAlive.
+	pingedAt      time.Time // when it last sent a PINGREQ
+	moved         bool      // bytes have moved since then
+	bufferedBytes int64     // estimate of the bytes that are written but may not have reached the remote broker
 
 	// Guarded by Target.mu.
 	session      *session
@@ -87,10 +90,10 @@ type qos0End struct {
 	end int
 }
 
-func (t *Target) newConn(stream net.Conn, reader *packets.Reader, ack *packets.Connack, g connectParams) *conn {
+func (t *Target) newConn(stream net.Conn, watched *client.WatchedConn, reader *packets.Reader, ack *packets.Connack, g connectParams) *conn {
 	p := &ack.Properties
 	c := &conn{
-		Conn: stream, reader: reader, version: g.version, since: time.Now(), keepAlive: t.o.KeepAlive, sessionPresent: ack.SessionPresent,
+		Conn: stream, watched: watched, reader: reader, version: g.version, since: time.Now(), keepAlive: t.o.KeepAlive, sessionPresent: ack.SessionPresent,
 		retain: !t.o.NoRetain, qos: 2, maxPacketSize: int(t.o.MaximumPacketSize), window: t.o.Inflight, wake: make(chan struct{}, 1),
 		onlineSince: time.Now(), asBridge: g.bridge,
 		identifiers: g.version == packets.V5 && (!p.Has(packets.PropSubscriptionIDAvailable) || p.SubscriptionIDAvailable != 0),
@@ -161,6 +164,7 @@ func (t *Target) serve(ctx context.Context, c *conn) (better *conn, err error) {
 	}
 	var work sync.WaitGroup
 	work.Go(func() { end(t.read(alive, c)) })
+	work.Go(func() { end(t.keepAlive(alive, c)) })
 	if c.sync != nil {
 		work.Go(func() { t.synchronize(alive, c) })
 	}
@@ -216,7 +220,8 @@ func (t *Target) disconnect(c *conn) {
 	t.conn = nil
 	t.mu.Unlock()
 	b, ends := t.takeBuffer(c, nil)
-	_ = t.writeOut(c, b, ends, disconnectTimeout) // the connection is closed either way
+	_ = c.SetWriteDeadline(time.Now().Add(disconnectTimeout)) // fails only on a dead connection
+	_ = t.writeOut(c, b, ends)                                // the connection is closed either way
 }
 
 // read handles incoming packets until the connection closes. It is started by serve.
@@ -233,7 +238,7 @@ func (t *Target) read(ctx context.Context, c *conn) error {
 		if err != nil {
 			return fmt.Errorf("receive: %w", err)
 		}
-		c.heard.Store(true)
+		c.gotPacket.Store(true)
 		if err := t.handle(ctx, c, pk); err != nil {
 			return err
 		}
@@ -266,10 +271,8 @@ func (t *Target) handle(ctx context.Context, c *conn, pk packets.Packet) error {
 	return nil
 }
 
-// write writes queued data and sends keep-alive pings.
+// write writes queued data. It has no timeout, since keepAlive closes a dead connection.
 func (t *Target) write(ctx context.Context, c *conn) error {
-	ping, stop := ticks(c.pingInterval())
-	defer stop()
 	idle, stop := ticks(t.o.Idle)
 	defer stop()
 	pauses, subscribePauses := t.pauses(), t.pauses()
@@ -280,7 +283,7 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 	for {
 		t.reportResults()
 		if b, ends := t.takeBuffer(c, spare); len(b) > 0 {
-			if err := t.writeOut(c, b, ends, max(c.keepAlive, drainTime)); err != nil {
+			if err := t.writeOut(c, b, ends); err != nil {
 				return err
 			}
 			if spare = b; cap(spare) > 4*maxUnwrittenBytes {
@@ -306,10 +309,6 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 		case <-subscribeAgain:
 			subscribeAgain = nil
 			t.locked(func() { c.subscribe(c.refused) })
-		case <-ping:
-			if err := t.pingWithGrace(ctx, c); err != nil {
-				return err
-			}
 		case <-idle:
 			if t.quiet(&sent) {
 				return errIdle
@@ -325,42 +324,6 @@ func ticks(every time.Duration) (ticks <-chan time.Time, stop func()) {
 	}
 	ticker := time.NewTicker(every)
 	return ticker.C, ticker.Stop
-}
-
-// pingInterval returns the time between two PINGREQs.
-func (c *conn) pingInterval() time.Duration { return c.keepAlive * 3 / 4 }
-
-// pingWithGrace repeats a failed ping after a pause of this process, when the answer may not have been read yet.
-func (t *Target) pingWithGrace(ctx context.Context, c *conn) error {
-	err := t.ping(c)
-	if grace := pause.Grace(c.pingedAt.Add(c.pingInterval())); err != nil && grace > 0 && pause.Sleep(grace, nil, ctx.Done()) {
-		return t.ping(c)
-	}
-	return err
-}
-
-// ping sends a PINGREQ, or returns an error if nothing has arrived since the previous one.
-func (t *Target) ping(c *conn) error {
-	if time.Since(c.pingedAt) < c.pingInterval()/2 { // a slow write or a pause delayed the previous tick
-		return nil
-	}
-	c.unsentBytes = max(0, c.unsentBytes-int(minBytesPerSecond*c.pingInterval().Seconds()))
-	if !c.pingedAt.IsZero() && c.unsentBytes == 0 && !c.heard.Load() && !c.busy.Load() {
-		return errSilent
-	}
-	c.pingedAt = time.Now()
-	c.heard.Store(false)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	c.sendPingreq()
-	return nil
-}
-
-// sendPingreq queues a PINGREQ and returns its number. The caller holds Target.mu.
-func (c *conn) sendPingreq() int {
-	c.pingreqs, c.sincePing = c.pingreqs+1, 0
-	c.append(&packets.Pingreq{})
-	return c.pingreqs
 }
 
 // quiet reports whether the Target has been idle since the message count was *sent, and updates *sent.

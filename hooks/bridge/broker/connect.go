@@ -157,14 +157,15 @@ func (t *Target) try(ctx context.Context, server *client.Target, g connectParams
 	if err != nil {
 		return nil, err
 	}
-	stream = lease.Of(t.link).Conn(stream) // even a CONNECT would take the session from the next leader
+	watched := client.Watch(stream)
+	stream = lease.Of(t.link).Conn(watched) // even a CONNECT would take the session from the next leader
 	connack, reader, err := client.Handshake(ctx, stream, t.connectPacket(server, g, will))
 	if err != nil {
 		stream.Close() // the handshake error is the one to report
 		return nil, fmt.Errorf("connect to %s: %w", server.Address, err)
 	}
 	reader.AllowAnyRefusal()
-	return t.newConn(stream, reader, connack, g), nil
+	return t.newConn(stream, watched, reader, connack, g), nil
 }
 
 // connectPacket builds the CONNECT packet.
@@ -173,7 +174,10 @@ func (t *Target) connectPacket(server *client.Target, g connectParams, will bool
 		Version: g.version, Bridge: g.bridge, ClientID: t.o.ClientID, CleanStart: t.o.CleanStart,
 		KeepAlive: uint16(t.o.KeepAlive / time.Second), Username: t.o.Username, Password: []byte(t.o.Password),
 	}
-	if t.o.Username == "" && t.o.Password == "" {
+	if t.o.CurrentPassword != nil {
+		pk.Password = []byte(t.o.CurrentPassword())
+	}
+	if pk.Username == "" && len(pk.Password) == 0 {
 		pk.Username, pk.Password = server.Username, []byte(server.Password)
 	}
 	if !t.o.CleanStart {

@@ -14,7 +14,7 @@ import (
 // pingLater exchanges the next PINGREQ and PINGRESP.
 func (l line) pingLater(c *conn) error {
 	<-time.After(c.pingInterval())
-	c.heard.Store(true)
+	c.moved = true
 	return errors.Join(l.ping(c), l.handlePingresp(c))
 }
 

@@ -127,3 +127,22 @@ func (t *Target) isTwoWayTopic(topic string) bool {
 	_, local := find(t.in, remote)
 	return local == topic
 }
+
+// mapResponseTopic returns the topic on which the receiver of a request must answer, so that one of the opposite
+// mappings carries the answer to the requested topic. If none does, the requested topic is returned.
+func mapResponseTopic(opposite []mapping, requested string) string {
+	if requested == "" {
+		return ""
+	}
+	for i := range opposite {
+		p := &opposite[i]
+		topic := strings.TrimSuffix(p.fromPrefix, "/") // a/# also matches a
+		if rest, ok := strings.CutPrefix(requested, p.toPrefix); ok {
+			topic = p.fromPrefix + rest
+		}
+		if _, arrivesOn := find(opposite, topic); arrivesOn == requested && topic != "" { // an earlier mapping may apply instead
+			return topic
+		}
+	}
+	return requested
+}

@@ -57,3 +57,25 @@ func TestTopicsAreRenamed(t *testing.T) {
 		})
 	}
 }
+
+func TestMapResponseTopic(t *testing.T) {
+	t.Parallel()
+	out, _, err := mappings([]Topic{
+		{Pattern: "reply/x/#", Remote: "elsewhere/"},
+		{Pattern: "reply/#", Remote: "site/"},
+		{Pattern: "#", Local: "a/", Remote: "b/"},
+		{Local: "one", Remote: "uno"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for requested, want := range map[string]string{
+		"site/reply/1": "reply/1", "b/1": "a/1", "b": "a", "uno": "one", "elsewhere/reply/x/1": "reply/x/1",
+		"": "", "reply/1": "reply/1", "site/other": "site/other", "unos": "unos",
+		"site/reply/x/1": "site/reply/x/1", // the first entry would take the answer elsewhere
+	} {
+		if got := mapResponseTopic(out, requested); got != want {
+			t.Errorf("%q became %q, want %q", requested, got, want)
+		}
+	}
+}

@@ -65,6 +65,8 @@ type Options struct {
 	ClientID string
 	// Username and Password are sent if either is set. Otherwise the URL's credentials are used.
 	Username, Password string
+	// CurrentPassword, if not nil, replaces Password. It is called for each connection attempt.
+	CurrentPassword func() string
 
 	// Version is the MQTT version. The default is 5.0, with a fallback to 3.1.1 if the broker rejects 5.0.
 	// EndLoop overrides it.

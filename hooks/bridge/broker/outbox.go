@@ -22,6 +22,7 @@ type outbound struct {
 	sentQoS  byte   // the QoS it was sent with
 	pingreqs int    // how many PINGREQs preceded its last packet on conn
 	attempts int    // how often it was sent as a retained message of QoS 0
+	silences int    // how many connections have fallen silent since it was first sent; see keepalive.go
 	received bool   // PUBREC has arrived; PUBREL and PUBCOMP remain [MQTT-4.3.3-5]
 	parked   bool   // it was returned to the bridge; see outbox.park
 	risky    bool   // it may cause a disconnect, so it needs an acknowledgment and is sent alone

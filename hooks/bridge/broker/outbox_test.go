@@ -29,7 +29,7 @@ func newLine(t *testing.T, v packets.Version) line {
 
 // connect begins a connection to a broker that has the session.
 func (l line) connect() *conn {
-	c := l.newConn(nil, nil, &packets.Connack{SessionPresent: true}, connectParams{version: max(l.o.Version, packets.V311)})
+	c := l.newConn(nil, nil, nil, &packets.Connack{SessionPresent: true}, connectParams{version: max(l.o.Version, packets.V311)})
 	c.session = l.sessions[0]
 	c.session.known = true
 	l.begin(c)
@@ -162,7 +162,7 @@ func TestFlowsOfAnEarlierRunAreReleasedUntilThatIsConfirmed(t *testing.T) {
 	l := newLine(t, packets.V5)
 	l.o.NoUnsubscribe = true
 	for confirmed := range 3 {
-		c := l.newConn(nil, nil, &packets.Connack{SessionPresent: true}, connectParams{version: packets.V5})
+		c := l.newConn(nil, nil, nil, &packets.Connack{SessionPresent: true}, connectParams{version: packets.V5})
 		l.begin(c)
 		if got := len(l.sent(c)); got != l.o.Inflight-confirmed {
 			t.Errorf("sent %d packets after %d confirmations", got, confirmed)

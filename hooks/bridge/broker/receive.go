@@ -75,6 +75,7 @@ func (t *Target) toLocal(ctx context.Context, c *conn, pk *packets.Publish) *pac
 	}
 	local := &packets.Publish{Topic: topic, Payload: pk.Payload, QoS: t.localQoS(pk.Topic, pk.QoS), Retain: pk.Retain && v == apply, Properties: pk.Properties}
 	local.Properties.Unset(packets.PropSubscriptionID)
+	local.Properties.ResponseTopic = mapResponseTopic(t.out, pk.Properties.ResponseTopic)
 	if c.version == packets.V5 && !own {
 		local.Properties.User = bridge.Marked(pk.Properties.User, stamp.After(t.mark))
 	}

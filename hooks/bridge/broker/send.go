@@ -131,6 +131,7 @@ func (t *Target) packet(c *conn, f *outbound) packets.Publish {
 		return pk
 	}
 	pk.Properties = m.Properties
+	pk.Properties.ResponseTopic = mapResponseTopic(t.in, m.Properties.ResponseTopic)
 	pk.Properties.Unset(packets.PropTopicAlias)
 	pk.Properties.Unset(packets.PropSubscriptionID) // [MQTT-3.3.4-6]
 	if expiry := &pk.Properties.MessageExpiryInterval; *expiry > 0 {
@@ -230,29 +231,18 @@ func (t *Target) resumeSending(c *conn) (progressed bool) {
 	return progressed
 }
 
-// writeChunk is how many bytes the remote broker must accept within each timeout. A large message may need
-// more time in total.
+// writeChunk is the most that one write takes, so that the progress of a large message is visible.
 const writeChunk = 64 << 10
 
-// maxSocketBuffer is how many written bytes the operating system may still be buffering, and
-// minBytesPerSecond is the lowest rate at which they are assumed to be sent. A full buffer accepts more only
-// after a large part has drained; drainTime allows for that.
-const (
-	maxSocketBuffer   = 8 << 20
-	minBytesPerSecond = 256 << 10
-	drainTime         = maxSocketBuffer / minBytesPerSecond * time.Second
-)
-
 // writeOut writes b to the connection, which completes the QoS 0 messages in it.
-func (t *Target) writeOut(c *conn, b []byte, ends []qos0End, within time.Duration) error {
+func (t *Target) writeOut(c *conn, b []byte, ends []qos0End) error {
 	n, err := 0, error(nil)
 	for n < len(b) && err == nil {
-		_ = c.SetWriteDeadline(time.Now().Add(within)) // fails only on a dead connection
 		var written int
 		written, err = c.Write(b[n:min(n+writeChunk, len(b))])
 		n += written
+		c.written.Add(int64(written))
 	}
-	c.unsentBytes = min(c.unsentBytes+n, maxSocketBuffer)
 	if err != nil {
 		err = fmt.Errorf("send: %w", err)
 	}

@@ -140,6 +140,9 @@ func (t *Target) handleDisconnect(c *conn, err error) {
 		c.suspectUnconfirmed()
 		t.countFruitless(c)
 	}
+	if errors.Is(err, errSilent) {
+		t.countSilence()
+	}
 	overdue := errors.Is(err, errOverdue)
 	if !hungUp(err) && !overdue || c.unacked == 0 {
 		return

@@ -25,6 +25,7 @@ import (
 //   - session.go resumes the remote session; subscribe.go subscribes; subscriptions.go combines nested filters.
 //   - send.go, outbox.go, confirm.go and rate.go handle outbound messages and flow control.
 //   - receive.go and backlog.go handle inbound messages; replacement.go reports those that a new store loses.
+//   - keepalive.go tells a slow link from a dead one.
 //   - health.go detects missing acknowledgments; offline.go discards messages between connections.
 //   - sync.go, values.go and notes.go synchronize retained messages; retained.go keeps resent ones in order.
 //   - restore.go and crossed.go decide which values cross again; sync_status.go reports whether the brokers agree.

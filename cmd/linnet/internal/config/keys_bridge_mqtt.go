@@ -66,7 +66,7 @@ func (m *BridgeMQTT) keys() Keys {
 			"The host name is stored when it is first used, so the ID stays the same on another host."},
 		{"username", AnyText(&m.Username, "", "a string"), "Username on the remote broker."},
 	}
-	ks = append(ks, secret("password", &m.Password, "Password for username.")...)
+	ks = append(ks, secret("password", &m.Password, "Password for username. A file is read again for each connection attempt.")...)
 	ks = append(ks, Keys{
 		{"tls", Group(m.TLS.keys()), "TLS settings for mqtts, wss and quic."},
 		{"local_address", Checked(&m.LocalAddress, "", "an IP address", validIP), "Local IP address to connect from. Default: chosen by the operating system."},

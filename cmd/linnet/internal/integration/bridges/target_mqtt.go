@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -30,7 +31,7 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	}
 	o := remote.Options{
 		URLs: m.Addresses, RoundRobin: m.RoundRobin, TLS: secure, DialQUIC: quic.Dial, LocalAddress: m.LocalAddress,
-		ClientID: cmp.Or(m.ClientID, host+"."+b.Name), Username: m.Username, Password: password,
+		ClientID: cmp.Or(m.ClientID, host+"."+b.Name), Username: m.Username, CurrentPassword: currentPassword(m.Password, password, log),
 		Version: bridgeVersions[m.Version], Ordinary: !m.Private, CleanStart: m.CleanStart, SessionExpiry: m.SessionExpiry,
 		NoRetain: !m.Retain, NoUnsubscribe: !m.Unsubscribe, Inflight: min(b.Window, remote.MaximumInflight),
 		ReceiveMaximum: m.ReceiveMaximum, MaximumPacketSize: m.MaximumPacket, OfflineQueue: offlineQueues[m.OfflineQueue],
@@ -47,6 +48,25 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 		})
 	}
 	return remote.New(o)
+}
+
+// currentPassword returns a function that reads the password again. While its file is unreadable, as in the middle of a
+// rotation, the last password is used.
+func currentPassword(secret config.Secret, last string, log *slog.Logger) func() string {
+	var mu sync.Mutex
+	var failing bool
+	return func() string {
+		password, err := secret.Reveal()
+		mu.Lock()
+		defer mu.Unlock()
+		if err == nil {
+			last = password
+		} else if !failing {
+			log.Warn("cannot read the bridge's password file; using the last password", "err", err)
+		}
+		failing = err != nil
+		return last
+	}
 }
 
 var bridgeVersions = map[string]packets.Version{"3.1": packets.V31, "3.1.1": packets.V311, "5.0": packets.V5} // auto: 0

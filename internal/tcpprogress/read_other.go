@@ -1,0 +1,7 @@
+//go:build !linux || 386
+
+package tcpprogress
+
+import "net"
+
+func read(net.Conn) sample { return sample{} }
