@@ -52,6 +52,8 @@ type Options struct {
 
 	// Logger logs when the target goes up or down, and what it rejects. Nil disables logging.
 	Logger *slog.Logger
+
+	skip func(*packets.Publish, *mqtt.Collected) bool // nil except for a priority bridge
 }
 
 func (o *Options) withDefaults() (Options, error) {
@@ -61,7 +63,7 @@ func (o *Options) withDefaults() (Options, error) {
 		out.Logger = slog.New(slog.DiscardHandler)
 	}
 	out.Logger = out.Logger.With("bridge", out.Name)
-	out.Queue.Filters, out.Queue.Skip, out.Queue.Retries = out.Filters, nil, IsPassing
+	out.Queue.Filters, out.Queue.Skip, out.Queue.Retries = out.mainFilters(), nil, IsPassing
 	switch {
 	case out.Name == "" || strings.ContainsRune(out.Name, '/'): //arch:ok a path of the management API
 		return out, fmt.Errorf("bridge %q: Name must not be empty or contain a slash", out.Name)
@@ -97,6 +99,7 @@ type Bridge struct {
 	deadLetters deadLetterQueue
 	streak      streak
 	persister   persister
+	priority    priority
 
 	changing sync.Mutex // held while the forwarder is replaced
 
@@ -152,7 +155,11 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 	}
 	b.restoreState(s)
 	b.server, b.collector, b.lease = s, c, s.Options().Lease
+	if err := b.startPriority(&o); err != nil {
+		return err
+	}
 	if err := b.startForwarder(&o, queue); err != nil {
+		b.stopPriority()
 		return err
 	}
 	b.startSaving()
@@ -196,11 +203,17 @@ func (b *Bridge) Change(o Options) error {
 	if _, ok := o.Target.(OfflineTarget); ok && old != nil {
 		onlineSince = old.queue.beginReload()
 	}
+	b.beginPriorityReload()
 	b.stopForwarder() // first, or the old target would reject messages that match the new filters
 	queue := newQueueControl(b, &o)
 	queue.since, queue.changed = onlineSince, true
 	queue.reloading.Store(!onlineSince.IsZero())
-	if err := b.collector.SetOptions(queue.currentOptions()); err != nil {
+	endHandover := b.priority.beginHandover(before.Target)
+	if err = b.startPriority(&o); err == nil {
+		err = b.collector.SetOptions(queue.currentOptions())
+	}
+	endHandover()
+	if err != nil {
 		return err
 	}
 	b.mu.Lock()
@@ -226,6 +239,7 @@ func (b *Bridge) Stop() error {
 	b.changing.Lock()
 	defer b.changing.Unlock()
 	b.stopForwarder()
+	b.stopPriority()
 	if b.collector == nil {
 		return nil
 	}
@@ -273,6 +287,9 @@ var errNotAdded = errors.New("bridge: the bridge has not been added to a server"
 
 // Pause stops delivery to the target until Resume or a restart; see also SetPaused. Messages are queued meanwhile.
 func (b *Bridge) Pause() {
+	if high := b.priority.bridge.Load(); high != nil {
+		high.Pause()
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.paused {
@@ -283,6 +300,9 @@ func (b *Bridge) Pause() {
 
 // Resume restarts delivery after Pause.
 func (b *Bridge) Resume() {
+	if high := b.priority.bridge.Load(); high != nil {
+		high.Resume()
+	}
 	b.persister.paused.Store(false)
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -50,7 +50,7 @@ type queueControl struct {
 	forwarder   *forwarder
 	targetSyncs bool
 	hops        int
-	skip        func(*packets.Publish, *mqtt.Collected) bool // applies Options.Hops; may be nil
+	skip        func(*packets.Publish, *mqtt.Collected) bool // see Bridge.skipFunc; may be nil
 	observe     func(topic string, payload []byte, at time.Time)
 	syncState   atomic.Pointer[string]
 
@@ -61,7 +61,7 @@ type queueControl struct {
 
 func newQueueControl(b *Bridge, o *Options) *queueControl {
 	q := &queueControl{bridge: b, options: b.streak.endOnShortcut(o.Queue), burst: o.QueueBurst, hops: o.Hops}
-	q.options.Skip = b.hopLimit(o)
+	q.options.Skip = b.skipFunc(o)
 	t, ok := o.Target.(OfflineTarget)
 	if !ok {
 		return q

@@ -47,15 +47,17 @@ type conn struct {
 
 	// Guarded by Target.mu.
 	session      *session
-	out          []byte    // to be written
-	qos0Ends     []qos0End // the QoS 0 messages in out
-	unacked      int       // unacknowledged QoS 1 and 2 messages
-	acked        bool      // at least one message was acknowledged
-	progressed   bool      // a message was acknowledged, or a QoS 0 message was written
-	isolating    bool      // a message may have caused the disconnect; the next connection will show
-	unackedQoS2  int       // unacknowledged QoS 2 messages
-	full         bool      // the remote broker temporarily accepts no messages
-	fullReported bool      // that condition has been reported to the bridge
+	aliases      aliasTable
+	bytes        *byteWindow // nil unless a topic has high priority
+	out          []byte      // to be written
+	qos0Ends     []qos0End   // the QoS 0 messages in out
+	unacked      int         // unacknowledged QoS 1 and 2 messages
+	acked        bool        // at least one message was acknowledged
+	progressed   bool        // a message was acknowledged, or a QoS 0 message was written
+	isolating    bool        // a message may have caused the disconnect; the next connection will show
+	unackedQoS2  int         // unacknowledged QoS 2 messages
+	full         bool        // the remote broker temporarily accepts no messages
+	fullReported bool        // that condition has been reported to the bridge
 
 	accepting   bool        // a message was acknowledged since the last pause for that condition
 	unconfirmed []*outbound // see confirm.go
@@ -97,6 +99,10 @@ func (t *Target) newConn(stream net.Conn, watched *client.WatchedConn, reader *p
 		retain: !t.o.NoRetain, qos: 2, maxPacketSize: int(t.o.MaximumPacketSize), window: t.o.Inflight, wake: make(chan struct{}, 1),
 		onlineSince: time.Now(), asBridge: g.bridge,
 		identifiers: g.version == packets.V5 && (!p.Has(packets.PropSubscriptionIDAvailable) || p.SubscriptionIDAvailable != 0),
+	}
+	c.aliases = newAliasTable(p.TopicAliasMaximum)
+	if len(t.PriorityFilters()) > 0 {
+		c.bytes = &byteWindow{size: minByteWindow}
 	}
 	if p.ServerKeepAlive > 0 { // with 0 pings are optional, but they detect missing acknowledgments
 		c.keepAlive = time.Duration(p.ServerKeepAlive) * time.Second // [MQTT-3.2.2-21]

@@ -23,9 +23,9 @@ func (t *Target) reportHealth() {
 	}
 	t.mu.Unlock()
 	if err != nil {
-		t.link.Down(err)
+		t.reportDown(err)
 	} else {
-		t.link.Up()
+		t.reportUp()
 	}
 }
 
@@ -66,6 +66,7 @@ func (t *Target) clearOverdue() bool {
 func (t *Target) handlePingresp(c *conn) error {
 	t.mu.Lock()
 	c.pingresps++
+	c.countPingresp()
 	t.confirm(c)
 	recovered, err := t.hasRecovered(c), t.checkOverdue(c)
 	t.mu.Unlock()
@@ -106,8 +107,8 @@ func (t *Target) checkOverdue(c *conn) error {
 // reportSearch reports a connection that a message may have closed. An overdue acknowledgment was reported already.
 func (t *Target) reportSearch(err error) {
 	if _, explicit := errors.AsType[*client.DisconnectedError](err); explicit {
-		t.link.Down(err)
+		t.reportDown(err)
 	} else if hungUp(err) {
-		t.link.Down(errCausesDisconnect)
+		t.reportDown(errCausesDisconnect)
 	}
 }

@@ -52,8 +52,10 @@ func (t *Target) checkProgress(c *conn) {
 	received, sent := c.watched.Progress()
 	c.moved = c.moved || received || sent
 	isDownloading := !c.gotPacket.Swap(false) && received
-	if reporter, ok := t.offline.(bridge.TransferReporter); ok && (sent || isDownloading) {
-		reporter.ReportTransfer()
+	for _, state := range []bridge.OfflineState{t.offline, t.lane.offline} {
+		if reporter, ok := state.(bridge.TransferReporter); ok && (sent || isDownloading) {
+			reporter.ReportTransfer()
+		}
 	}
 }
 
@@ -111,5 +113,8 @@ func (t *Target) countSilence() {
 func (c *conn) sendPingreq() int {
 	c.pingreqs, c.sincePing = c.pingreqs+1, 0
 	c.append(&packets.Pingreq{})
+	if c.bytes != nil {
+		c.bytes.pings = append(c.bytes.pings, c.bytes.mark())
+	}
 	return c.pingreqs
 }

@@ -16,6 +16,7 @@ type mapping struct {
 	fromPrefix string // the prefix to remove
 	toPrefix   string // the prefix to add
 	qos        byte
+	urgent     bool   // see Topic.HighPriority
 	share      string // precedes filter in the subscription: $share/NAME/ or empty
 }
 
@@ -48,8 +49,11 @@ func mappings(all []Topic) (out, in []mapping, err error) {
 			return nil, nil, fmt.Errorf("bridge: topic %q: %w", all[i].Local+all[i].Pattern, err)
 		}
 		t, share := all[i].unshared()
+		if j := slices.IndexFunc(out, func(p mapping) bool { return t.HighPriority && topics.Covers(p.filter, t.Local+t.Pattern) }); j >= 0 && !out[j].urgent {
+			return nil, nil, fmt.Errorf("bridge: topic %q: its priority has no effect, because %q matches first; move it before that entry", t.Local+t.Pattern, out[j].filter)
+		}
 		if t.Direction != In {
-			out = append(out, mapping{filter: t.Local + t.Pattern, fromPrefix: t.Local, toPrefix: t.Remote, qos: t.QoS})
+			out = append(out, mapping{filter: t.Local + t.Pattern, fromPrefix: t.Local, toPrefix: t.Remote, qos: t.QoS, urgent: t.HighPriority})
 		}
 		if t.Direction != Out {
 			in = append(in, mapping{filter: t.Remote + t.Pattern, fromPrefix: t.Remote, toPrefix: t.Local, qos: t.QoS, share: share})
@@ -87,6 +91,8 @@ func (t *Topic) checkPlain() error {
 	switch {
 	case t.Direction > Both:
 		return fmt.Errorf("invalid direction %d", t.Direction)
+	case t.HighPriority && t.Direction == In:
+		return errors.New("the remote broker decides the order of inbound messages; remove the priority, or give the topic a second bridge")
 	case t.QoS > 2:
 		return fmt.Errorf("invalid QoS %d; use 0, 1 or 2", t.QoS)
 	case strings.ContainsAny(t.Local+t.Remote, "+#"):

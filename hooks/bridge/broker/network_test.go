@@ -115,9 +115,14 @@ func (n *network) pump(from *packets.Reader, to net.Conn, pk packets.Packet, ver
 		}
 	})
 	from.SetVersion(version)
+	aliases := map[uint16]string{}
 	for err := error(nil); err == nil; pk, err = from.ReadPacket() {
 		if pk == nil {
 			continue
+		}
+		if p, ok := pk.(*packets.Publish); ok && p.Properties.TopicAlias != 0 { // inspect needs the topic
+			p.Topic = cmp.Or(p.Topic, aliases[p.Properties.TopicAlias])
+			aliases[p.Properties.TopicAlias] = p.Topic
 		}
 		var allowed bool
 		var byteTime time.Duration

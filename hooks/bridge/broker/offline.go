@@ -24,11 +24,22 @@ func (q OfflineQueue) discards(qos byte) bool {
 // OfflineFilter implements bridge.OfflineTarget.
 func (t *Target) OfflineFilter(state bridge.OfflineState) func(topic string, qos byte, retain bool) bool {
 	t.offline = state
-	if t.queue, _ = state.(bridge.RetainedQueue); t.queue != nil && t.twoWay {
-		t.queue.ObserveRetained(t.recordWrite)
-	} else if t.queue != nil {
-		t.queue.ObserveRetained(nil)
+	if t.queue, _ = state.(bridge.RetainedQueue); t.queue != nil {
+		t.observeWrites(t.queue)
 	}
+	return t.discardFunc()
+}
+
+func (t *Target) observeWrites(queue bridge.RetainedQueue) {
+	if t.twoWay {
+		queue.ObserveRetained(t.recordWrite)
+	} else {
+		queue.ObserveRetained(nil)
+	}
+}
+
+// discardFunc returns the result of OfflineFilter.
+func (t *Target) discardFunc() func(topic string, qos byte, retain bool) bool {
 	if t.o.OfflineQueue == QueueAll {
 		return nil
 	}
@@ -44,6 +55,9 @@ func (t *Target) OfflineFilter(state bridge.OfflineState) func(topic string, qos
 func (t *Target) setConnected(connected bool) {
 	if t.connected.Store(connected); t.offline != nil {
 		t.offline.SetConnected(connected)
+	}
+	if t.lane.offline != nil {
+		t.lane.offline.SetConnected(connected)
 	}
 }
 

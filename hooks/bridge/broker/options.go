@@ -41,6 +41,8 @@ type Topic struct {
 	QoS byte
 	// Local and Remote are the prefixes of Pattern on this broker and the remote one.
 	Local, Remote string
+	// HighPriority gives the outbound messages their own queue, which is sent first.
+	HighPriority bool
 }
 
 // Options configures a Target. Zero values mean the defaults; URLs, ClientID and Topics are required.

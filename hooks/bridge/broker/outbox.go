@@ -15,6 +15,9 @@ type outbound struct {
 	topic    string // on the remote broker
 	qos      byte   // the maximum QoS
 	queuedAt time.Time
+	urgent   bool     // its topic has high priority
+	fromLane bool     // it comes from the priority queue; that differs from urgent only after a change of the topics
+	mark     byteMark // see byteWindow
 
 	id       uint16 // its packet identifier, which it keeps when it is sent again
 	seq      uint64 // its position in send order
@@ -131,6 +134,16 @@ func (b *outbox) retry(f *outbound) {
 	inOrder(b.resend)
 }
 
+// inOrder sorts messages as they were sent, but those with high priority first.
 func inOrder(all []*outbound) {
-	slices.SortFunc(all, func(x, y *outbound) int { return cmp.Compare(x.seq, y.seq) })
+	slices.SortFunc(all, func(x, y *outbound) int {
+		switch {
+		case x.urgent == y.urgent:
+			return cmp.Compare(x.seq, y.seq)
+		case x.urgent:
+			return -1
+		default:
+			return 1
+		}
+	})
 }

@@ -205,7 +205,7 @@ func (t *Target) stored(a *inbound, err error) {
 		a.retried.Store(true)
 		t.hold(a)
 		t.mu.Unlock()
-		t.link.Down(fmt.Errorf("cannot currently store a message from the remote broker: %w", err))
+		t.reportDown(fmt.Errorf("cannot currently store a message from the remote broker: %w", err))
 		return
 	}
 	t.ackInbound(a, code)

@@ -13,13 +13,24 @@ import (
 // maxUnwrittenBytes is how many bytes may be queued for writing before Send blocks.
 const maxUnwrittenBytes = 256 << 10
 
-// hasRoom reports whether another message can be sent. The caller holds t.mu.
-func (t *Target) hasRoom() bool {
-	return t.conn != nil && len(t.outbox.resend) == 0 && len(t.outbox.free)+len(t.outbox.parked) > 0 && t.canSend(t.conn)
+// hasRoom reports whether another message from the main queue or the lane can be sent. The caller holds t.mu.
+func (t *Target) hasRoom(fromLane bool) bool {
+	if fromLane {
+		return t.hasRoomForUrgent()
+	}
+	b := &t.outbox
+	reserved := 0
+	if t.lane.link != nil && t.o.Inflight > 1 {
+		reserved = 1
+	}
+	return t.conn != nil && len(b.resend) == 0 && t.lane.waiting == 0 && len(b.free)+len(b.parked) > reserved && t.canSend(t.conn, false)
 }
 
 // canSend reports whether flow control allows another message on the connection. The caller holds t.mu.
-func (t *Target) canSend(c *conn) bool {
+func (t *Target) canSend(c *conn, urgent bool) bool {
+	if !urgent && t.mustYield(c) {
+		return false
+	}
 	return !c.full && len(c.out) < maxUnwrittenBytes && c.unacked < c.window && (t.outbox.alone == nil || c.unacked == 0) &&
 		(c.version == packets.V5 || c.unackedQoS2 < maxQoS2Inflight) && t.isWithinRate()
 }
@@ -31,7 +42,7 @@ const maxQoS2Inflight = 20
 // proceed sends the messages that are waiting to be resent, and wakes a blocked Send. The caller holds t.mu.
 func (t *Target) proceed() {
 	b := &t.outbox
-	for len(b.resend) > 0 && t.conn != nil && t.canSend(t.conn) {
+	for len(b.resend) > 0 && t.conn != nil && t.canSend(t.conn, b.resend[0].urgent) {
 		f := b.resend[0]
 		b.resend = b.resend[1:]
 		t.transmit(f)
@@ -44,6 +55,7 @@ func (t *Target) transmit(f *outbound) {
 	c := t.conn
 	if f.received {
 		c.acknowledge(packets.TypePubrel, f.id, packets.CodeSuccess)
+		f.mark = byteMark{} // it may be that of an earlier connection
 		c.addUnacked(f, 2)
 		return
 	}
@@ -56,12 +68,9 @@ func (t *Target) transmit(f *outbound) {
 		t.outbox.alone = f
 	}
 	pk := t.packet(c, f)
-	b, err := pk.Append(c.out, c.version)
-	if size := len(b) - len(c.out); err == nil && c.maxPacketSize > 0 && size > c.maxPacketSize {
-		err = fmt.Errorf("the packet of %d bytes exceeds the remote broker's maximum of %d", size, c.maxPacketSize)
-	}
-	if f.expired() || t.missedConnection(c, f) {
-		err = bridge.ErrExpired
+	b, err := c.out, bridge.ErrExpired
+	if !f.expired() && !t.missedConnection(c, f) {
+		b, err = c.encodeWithAlias(&pk)
 	}
 	if err != nil {
 		t.abandon(f)
@@ -70,9 +79,34 @@ func (t *Target) transmit(f *outbound) {
 		t.finish(f.done, err)
 		return
 	}
+	c.countSent(f, len(b)-len(c.out), pk.QoS)
 	c.out = b
 	c.wakeUp()
 	t.trackSent(c, f, &pk)
+	c.requestConfirmation()
+}
+
+// encodeWithAlias is encode with a Topic Alias, if the topic has one and the packet still fits.
+func (c *conn) encodeWithAlias(pk *packets.Publish) ([]byte, error) {
+	topic := pk.Topic
+	if !c.aliases.apply(pk) {
+		return c.encode(pk)
+	}
+	if b, err := c.encode(pk); err == nil {
+		return b, nil
+	}
+	c.aliases.forget(topic)
+	pk.Topic, pk.Properties.TopicAlias = topic, 0
+	return c.encode(pk)
+}
+
+// encode returns the write buffer with a PUBLISH appended. The caller holds Target.mu.
+func (c *conn) encode(pk *packets.Publish) ([]byte, error) {
+	b, err := pk.Append(c.out, c.version)
+	if size := len(b) - len(c.out); err == nil && c.maxPacketSize > 0 && size > c.maxPacketSize {
+		err = fmt.Errorf("the packet of %d bytes exceeds the remote broker's maximum of %d", size, c.maxPacketSize)
+	}
+	return b, err
 }
 
 // trackSent records a message that was just added to the write buffer. The caller holds t.mu.
@@ -160,6 +194,10 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 		t.mu.Unlock()
 		return
 	}
+	if code.Failed() {
+		c.aliases.forget(f.topic)
+	}
+	c.countConfirmed(f.mark)
 	if by == packets.TypePubrec && !code.Failed() {
 		f.received, f.pingreqs = true, c.pingreqs
 		f.outdateEarlier()
@@ -174,7 +212,7 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 		c.full, c.fullReported = true, true
 		c.wakeUp()
 		t.mu.Unlock()
-		t.link.Down(&client.RejectedError{Code: code, Reason: reason})
+		t.reportDown(&client.RejectedError{Code: code, Reason: reason})
 		return
 	}
 	if c.recordResult(f.message, !code.Failed()); code.Failed() {

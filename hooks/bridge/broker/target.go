@@ -26,6 +26,7 @@ import (
 //   - send.go, outbox.go, confirm.go and rate.go handle outbound messages and flow control.
 //   - receive.go and backlog.go handle inbound messages; replacement.go reports those that a new store loses.
 //   - keepalive.go tells a slow link from a dead one.
+//   - priority.go and bytewindow.go send urgent topics first; aliases.go shortens topics.
 //   - health.go detects missing acknowledgments; offline.go discards messages between connections.
 //   - sync.go, values.go and notes.go synchronize retained messages; retained.go keeps resent ones in order.
 //   - restore.go and crossed.go decide which values cross again; sync_status.go reports whether the brokers agree.
@@ -41,6 +42,7 @@ type Target struct {
 	out, in []mapping
 	mark    string // see bridge.Passed; it survives a restart if there is a queue
 	link    bridge.Link
+	lane    lane
 	twoWay  bool // some inbound mapping receives what the bridge sends
 
 	offline bridge.OfflineState  // nil if OfflineFilter was not called, as for the target of a rule
@@ -106,6 +108,7 @@ func New(o Options) (*Target, error) {
 	}
 	t := &Target{o: o, notes: newNotes(), last: -1, outbox: newOutbox(o.Inflight), backlogs: make(map[string]*backlog)}
 	t.setMark(rand.Text())
+	t.lane.target = t
 	t.changed = sync.NewCond(&t.mu)
 	if t.servers, err = o.parseURLs(); err != nil {
 		return nil, err
@@ -148,26 +151,29 @@ func (t *Target) Open(link bridge.Link) error {
 }
 
 // Send sends a message. It blocks while disconnected and while the in-flight window is full, or until the message expires.
-func (t *Target) Send(m *bridge.Message, done func(error)) {
+func (t *Target) Send(m *bridge.Message, done func(error)) { t.send(m, false, done) }
+
+func (t *Target) send(m *bridge.Message, fromLane bool, done func(error)) {
 	given := time.Now()
 	signal(t.notes.wake) // see recoverOverflow
 	t.mu.Lock()
-	hasExpired := t.awaitRoom(m, given)
+	hasExpired := t.awaitRoom(m, fromLane, given)
 	if hasExpired {
 		t.mu.Unlock()
 		done(bridge.ErrExpired) // there may be no connection whose writer would report it
 		return
 	}
+	if t.isClosed(fromLane) {
+		t.mu.Unlock()
+		return
+	}
 	p, topic := find(t.out, m.Topic)
-	if err := t.remoteTopics.Behind(topic, m); err != nil && !t.closed && t.outbox.parked[m] == nil {
+	if err := t.remoteTopics.Behind(topic, m); err != nil && t.outbox.parked[m] == nil {
 		t.mu.Unlock()
 		done(err) // before the next message, so that it cannot overtake this one
 		return
 	}
 	defer t.mu.Unlock()
-	if t.closed {
-		return
-	}
 	switch {
 	case m.Recalled():
 		t.finish(done, bridge.ErrRecalled)
@@ -180,25 +186,37 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 		t.conn.recordResult(m, false)
 		t.finish(done, bridge.ErrNoNews)
 	default:
-		f := t.outboundFor(m)
+		f := t.outboundFor(m, fromLane)
 		t.outbox.count++
 		f.done, f.queuedAt, f.topic, f.qos, f.seq = done, given, topic, p.qos, t.outbox.count
+		f.urgent, f.fromLane = p.urgent, fromLane
+		f.outdated = f.outdated || t.isSuperseded(f)
 		t.outbox.trackRetained(f)
 		f.risky = m.Alone() || isRisky(topic, &m.Properties)
 		t.transmit(f)
 	}
 }
 
+// isClosed reports whether the main queue or the lane accepts no more messages. The caller holds t.mu.
+func (t *Target) isClosed(fromLane bool) bool { return t.closed || (fromLane && t.lane.closing) }
+
 // awaitRoom waits until m can be sent, the Target is closed, or m has expired. The caller holds t.mu.
-func (t *Target) awaitRoom(m *bridge.Message, given time.Time) (hasExpired bool) {
+func (t *Target) awaitRoom(m *bridge.Message, fromLane bool, given time.Time) (hasExpired bool) {
 	t.waiting++
 	defer func() { t.waiting-- }()
 	if t.conn == nil && t.o.Idle > 0 {
 		t.changed.Broadcast() // triggers an on-demand connection
 	}
-	mustWait := func() bool { return !t.closed && (!t.hasRoom() || t.isHeld(m)) }
+	mustWait := func() bool { return !t.isClosed(fromLane) && (!t.hasRoom(fromLane) || t.isHeld(m)) }
 	if !mustWait() {
 		return false
+	}
+	if fromLane {
+		t.lane.waiting++
+		defer func() {
+			t.lane.waiting--
+			t.changed.Broadcast()
+		}()
 	}
 	lifetime := time.Duration(m.Properties.MessageExpiryInterval) * time.Second
 	mayExpire := lifetime > 0 && t.outbox.parked[m] == nil // transmit ends the flow of a parked message
@@ -220,19 +238,20 @@ func (t *Target) awaitRoom(m *bridge.Message, given time.Time) (hasExpired bool)
 
 // outboundFor assigns an outbox slot to a message, or returns its previous slot if it is parked. The caller
 // holds t.mu.
-func (t *Target) outboundFor(m *bridge.Message) *outbound {
+func (t *Target) outboundFor(m *bridge.Message, fromLane bool) *outbound {
 	b := &t.outbox
 	if f := b.parked[m]; f != nil {
 		delete(b.parked, m)
 		f.parked = false
 		return f
 	}
-	if len(b.parked) > 0 && (!m.Alone() || len(b.free) == 0) { // the remaining parked messages will not be redelivered
-		for _, f := range b.parked {
+	noSlot := len(b.free) == 0
+	for _, f := range b.parked {
+		if noSlot || (f.fromLane == fromLane && !m.Alone()) { // the remaining parked messages of this queue will not be redelivered
 			t.abandon(f)
 			b.remove(f)
+			delete(b.parked, f.message)
 		}
-		clear(b.parked)
 	}
 	f := &outbound{message: m}
 	b.put(f)
@@ -297,7 +316,7 @@ func (t *Target) Close(ctx context.Context) error {
 
 // run connects and reconnects. It is started by Open and stopped by Close.
 func (t *Target) run(ctx context.Context) {
-	recovery := retry.Recovery{Report: t.link.Down, Backoff: t.pauses()}
+	recovery := retry.Recovery{Report: t.reportDown, Backoff: t.pauses()}
 	var next *conn
 	if t.queue != nil {
 		t.queue.Flush(ctx) // a connection needs the local retained messages
@@ -330,11 +349,11 @@ func (t *Target) run(ctx context.Context) {
 			continue // reconnect at once: other messages are waiting, and the bridge applies the backoff
 		}
 		if errors.Is(err, errIdle) {
-			t.link.Down(nil)
+			t.reportDown(nil)
 			continue
 		}
 		if t.o.Once {
-			t.link.Down(err)
+			t.reportDown(err)
 			return
 		}
 		recovery.Failed(ctx.Done(), err)
