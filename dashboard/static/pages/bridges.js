@@ -68,12 +68,19 @@ function summary(list, refused, sources) {
   }
   const concerns = list.filter((b) => b.paused || !working(b) || fullness(b) >= 0.5);
   const idle = sources.filter((s) => !s.connected);
-  const answering = list.length === 1 ? ' The target is connected.' : ` ${list.length === 2 ? 'Both' : `All ${list.length}`} targets are connected.`;
+  const targets = list.filter((b) => mainName(b.name) === b.name).length;
+  const answering = targets === 1 ? ' The target is connected.' : ` ${targets === 2 ? 'Both' : `All ${targets}`} targets are connected.`;
   if (concerns.length + kept.length + idle.length === 0) return h('p', { class: 'good' }, `Healthy.${list.length > 0 ? answering : ''}`);
   return h('ul', {}, concerns.map((b) => h('li', { class: working(b) || b.paused ? 'warn' : 'bad' }, `${b.name} ${trouble(b)}`)),
     kept.map((c) => h('li', { class: 'warn' }, `${c.name} has ${counted(c.messages, 'message')} in its dead-letter queue.`)),
     idle.map((s) => h('li', { class: 'bad' }, `Source ${s.name} is not receiving records.`)));
 }
+
+/**
+ * The name of the bridge that a queue belongs to. That of a priority queue has a suffix.
+ * @param {string} queue
+ */
+const mainName = (queue) => queue.replace(/~high$/, '');
 
 /** @param {API.Bridge} b */
 const working = (b) => b.connected && !b.refusing;
@@ -131,7 +138,7 @@ function card({ may }, name, refresh) {
   let before;
   return {
     element: h('section', { class: 'card', 'aria-label': name },
-      h('div', { class: 'bar' }, h('h2', {}, dot, name), may('admin') && [tryNow, pause, h('a', { class: 'button', href: to(['bridge', name]), 'aria-label': `Edit: ${name}` }, 'Edit')]),
+      h('div', { class: 'bar' }, h('h2', {}, dot, name), may('admin') && [tryNow, pause, h('a', { class: 'button', href: to(['bridge', mainName(name)]), 'aria-label': `Edit: ${name}` }, 'Edit')]),
       list.element),
     /** @param {API.Bridge} b */
     update(b) {

@@ -47,6 +47,7 @@ type BridgeTopic struct {
 	Direction     string // out, in or both
 	QoS           byte
 	Local, Remote string // prefixes
+	Priority      string // normal or high
 }
 
 func (m *BridgeMQTT) keys() Keys {
@@ -135,6 +136,8 @@ func (t *BridgeTopic) keys() Keys {
 		{"direction", Choice(&t.Direction, "out", "out", "in", "both"), "Direction of the messages. out: from the local to the remote broker. in: " +
 			"from the remote to the local broker. both: in both directions."},
 		{"qos", Number(&t.QoS, 1, 0, 2), "Maximum QoS of forwarded messages. With 0, messages in transit are lost if the connection drops."},
+		{"priority", Choice(&t.Priority, "normal", "normal", "high"), "With high, outbound messages go to a second queue, which is sent before the backlog " +
+			"of the other topics."},
 		{"local_prefix", AnyText(&t.Local, "", "a string such as site1/"), "Topic prefix on the local broker, placed before the filter."},
 		{"remote_prefix", AnyText(&t.Remote, "", "a string such as site1/"), "Topic prefix on the remote broker, placed before the filter."},
 	}
@@ -201,7 +204,7 @@ func (m *BridgeMQTT) forRule(t *RuleTarget, suffix string) (topic string) {
 func outgoing(all []BridgeTopic) (out []BridgeTopic) {
 	for _, t := range all {
 		if t.Direction != "in" {
-			t.Direction = "out"
+			t.Direction, t.Priority = "out", "normal" // a rule has its own queue and connection
 			out = append(out, t)
 		}
 	}

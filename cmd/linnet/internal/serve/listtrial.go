@@ -36,7 +36,7 @@ func (f *listFile) TestEntry(ctx context.Context, key string, c rest.EntryChange
 	if len(d.discarded) > 0 {
 		result.Warnings = append(result.Warnings, d.discardWarning())
 	}
-	if id := f.bridges.LeftoverQueue(d.name); id != "" {
+	for _, id := range f.bridges.LeftoverQueues(d.name) {
 		result.Warnings = append(result.Warnings, "This bridge inherits the queue of a deleted bridge with the same name, and delivers those messages to its own target. "+
 			"To start empty, use another name, or first run: linnet sessions delete "+id)
 	}

@@ -9,9 +9,13 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
+
+// mainQueue returns the name or client ID of the bridge that a priority queue belongs to. It returns any other unchanged.
+func mainQueue(name string) string { return strings.TrimSuffix(name, bridge.PrioritySuffix) }
 
 // warnAboutQueues names the queues that a deleted or renamed bridge or rule has left, including those of a rule's targets.
 func (c *apiClient) warnAboutQueues(ctx context.Context, queue string) {
@@ -22,7 +26,7 @@ func (c *apiClient) warnAboutQueues(ctx context.Context, queue string) {
 	}
 	for i := range page.Clients {
 		s := &page.Clients[i]
-		if n := s.Queued + s.Inflight; n > 0 && !s.Connected && strings.HasPrefix(s.ClientID+":", id+":") {
+		if n := s.Queued + s.Inflight; n > 0 && !s.Connected && strings.HasPrefix(mainQueue(s.ClientID)+":", id+":") {
 			c.warnings = append(c.warnings, fmt.Sprintf("the old queue stays in the store with %s; delivery resumes if you use the old name again. To discard the queue, run: linnet sessions delete %s",
 				plural(n, "message"), s.ClientID))
 		}
@@ -36,31 +40,40 @@ func (c entryCommands) offerToDiscardQueue(ctx context.Context, api *apiClient, 
 	if err := api.call(ctx, http.MethodGet, "/clients", url.Values{"search": {id}, "limit": {digits(pageSize)}}, nil, &page); err != nil && discard {
 		return err // otherwise the broker warns when it saves the bridge
 	}
-	i := slices.IndexFunc(page.Clients, func(s clientEntry) bool { return s.ClientID == id && !s.Connected })
-	if i < 0 {
+	left := slices.DeleteFunc(page.Clients, func(s clientEntry) bool { return mainQueue(s.ClientID) != id || s.Connected })
+	if len(left) == 0 {
 		return nil
 	}
 	var tested apitypes.ConfigEntryTest // nothing is discarded for a bridge that is invalid or exists
 	if err := api.call(ctx, http.MethodPost, c.route()+"/test", nil, map[string]any{"text": text, "validate_only": true}, &tested); err != nil {
 		return err
 	}
-	cli.Eprintf(c.std.Err, "A deleted bridge named %s has left a queue with %s.\n", printable(name), plural(page.Clients[i].Queued+page.Clients[i].Inflight, "message"))
+	messages := 0
+	for i := range left {
+		messages += left[i].Queued + left[i].Inflight
+	}
+	cli.Eprintf(c.std.Err, "A deleted bridge named %s has left a queue with %s.\n", printable(name), plural(messages, "message"))
 	if _, interactive := c.std.Terminal(); discard || interactive && c.std.Confirm("Discard the queue instead of sending it to the new target?") {
-		return api.call(ctx, http.MethodDelete, clientPath(id), nil, nil, nil)
+		for i := range left {
+			if err := api.call(ctx, http.MethodDelete, clientPath(left[i].ClientID), nil, nil, nil); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	cli.Eprintf(c.std.Err, "The new bridge will send it; --discard-queue prevents that.\n")
 	return nil
 }
 
 // warnAboutRules names the rules that are paused with a bridge.
-func (c *apiClient) warnAboutRules(ctx context.Context, bridge string) {
+func (c *apiClient) warnAboutRules(ctx context.Context, name string) {
 	var list struct{ Rules []apitypes.Rule }
 	if c.call(ctx, http.MethodGet, "/rules", nil, nil, &list) != nil {
 		return // the bridge is paused regardless
 	}
 	for i := range list.Rules {
-		if r := &list.Rules[i]; slices.ContainsFunc(r.To, func(t apitypes.RuleTarget) bool { return t.Bridge == bridge }) {
-			c.warnings = append(c.warnings, fmt.Sprintf("rule %s also stops sending to %s", r.Name, bridge))
+		if r := &list.Rules[i]; slices.ContainsFunc(r.To, func(t apitypes.RuleTarget) bool { return t.Bridge == name }) {
+			c.warnings = append(c.warnings, fmt.Sprintf("rule %s also stops sending to %s", r.Name, name))
 		}
 	}
 }

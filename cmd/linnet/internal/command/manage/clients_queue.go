@@ -42,7 +42,8 @@ func (m *queuedEntry) cells() []string {
 	return []string{m.Topic, digits(m.QoS), state, age, expires, payload}
 }
 
-const internalQueueHelp = "\nFor the queue of a bridge, CLIENT is linnet:bridge:NAME, and for a rule linnet:bridge:rule:NAME."
+const internalQueueHelp = "\nFor the queue of a bridge, CLIENT is linnet:bridge:NAME, and for a rule linnet:bridge:rule:NAME.\n" +
+	"The messages of an MQTT bridge with priority: high are in linnet:bridge:NAME~high."
 
 func newSessionQueue(std cli.Streams) *cobra.Command {
 	f, limit := &apiFlags{}, 0

@@ -154,8 +154,10 @@ func bridgeSummary(title string, all []apitypes.Bridge) string {
 	}
 	states, queued := counts{}, 0
 	for i := range all {
-		state, _, _ := strings.Cut(bridgeState(&all[i]), ",")
-		states[state]++
+		if mainQueue(all[i].Name) == all[i].Name {
+			state, _, _ := strings.Cut(bridgeState(&all[i]), ",")
+			states[state]++
+		}
 		queued += all[i].Waiting
 	}
 	return fmt.Sprintf("%-13s  %s; %d queued\n", title, states, queued)

@@ -1565,8 +1565,9 @@ sparkplug: false
   #     client_id: ""
   #     # Username on the remote broker.
   #     username: ""
-  #     # Password for username. The value is never logged or displayed. Allowed: a string; set either
-  #     # password or password_file, not both, and neither with password_env.
+  #     # Password for username. A file is read again for each connection attempt. The value is never logged
+  #     # or displayed. Allowed: a string; set either password or password_file, not both, and neither with
+  #     # password_env.
   #     password: ""
   #     # File that contains the value of password on a single line.
   #     password_file: ""

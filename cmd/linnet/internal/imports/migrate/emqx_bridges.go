@@ -57,7 +57,7 @@ func (im *emqxImporter) action(r *emqxRule, id string) error {
 	switch p := a.parameters; a.kind {
 	case emqxsql.MQTT:
 		im.mqttBridge(&b, a.connector)
-		b.MQTT.Topics = []config.BridgeTopic{{Filter: "$SYS/unused", Direction: "out", QoS: 1}}
+		b.MQTT.Topics = []config.BridgeTopic{{Filter: "$SYS/unused", Direction: "out", Priority: "normal", QoS: 1}}
 		im.note(config.Element("bridges", len(im.Config.Bridges))+".mqtt.topics", "This bridge is used only by a rule, but every MQTT bridge requires at least one topic.")
 		arguments["topic"], arguments["payload"] = p.Get("topic").Text("${topic}"), p.Get("payload").Text(emqxsql.Whole)
 		arguments["qos"], arguments["retain"] = p.Get("qos").Text("1"), p.Get("retain").Text("false")
@@ -141,7 +141,7 @@ func (im *emqxImporter) inboundBridge(id string, local *hocon.Node, payload stri
 		return err
 	}
 	remote := a.parameters.Get("topic").Text("")
-	t := config.BridgeTopic{Filter: remote, Direction: "in", QoS: 1}
+	t := config.BridgeTopic{Filter: remote, Direction: "in", Priority: "normal", QoS: 1}
 	if a.kind == emqxsql.MQTT {
 		t.QoS = map[string]byte{"1": 1, "2": 2}[im.choice(a.parameters.Get("qos"), "1", "0", "2")]
 	}

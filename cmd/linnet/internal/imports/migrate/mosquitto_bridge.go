@@ -185,7 +185,7 @@ func (b *mosquittoBridge) address(m *mosquittoFile, name, value string) {
 
 // topic reads: PATTERN [out|in|both] [QOS] [LOCAL-PREFIX] [REMOTE-PREFIX].
 func (b *mosquittoBridge) topic(m *mosquittoFile, name, value string) {
-	t := config.BridgeTopic{Direction: "out"}
+	t := config.BridgeTopic{Direction: "out", Priority: "normal"}
 	if quotes := strings.SplitN(value, `"`, 3); len(quotes) == 3 && quotes[0] == "" { // a filter with spaces, or an empty one
 		t.Filter, value = quotes[1], quotes[2]
 	} else {

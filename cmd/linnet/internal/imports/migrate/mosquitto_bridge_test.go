@@ -32,14 +32,14 @@ func TestMosquittoTopics(t *testing.T) {
 		text string
 		want config.BridgeTopic
 	}{
-		{"#", config.BridgeTopic{Filter: "#", Direction: "out"}},
-		{"# both # all", config.BridgeTopic{Filter: "#", Direction: "both"}},
-		{"a/+ IN 2", config.BridgeTopic{Filter: "a/+", Direction: "in", QoS: 2}},
-		{"# both 2 local/ remote/", config.BridgeTopic{Filter: "#", Direction: "both", QoS: 2, Local: "local/", Remote: "remote/"}},
-		{`a out 1 "" remote/`, config.BridgeTopic{Filter: "a", Direction: "out", QoS: 1, Remote: "remote/"}},
-		{`a out 1 local/ ""`, config.BridgeTopic{Filter: "a", Direction: "out", QoS: 1, Local: "local/"}},
-		{`"" in 0 local remote`, config.BridgeTopic{Direction: "in", Local: "local", Remote: "remote"}},
-		{`"living room/#" out 1`, config.BridgeTopic{Filter: "living room/#", Direction: "out", QoS: 1}},
+		{"#", config.BridgeTopic{Filter: "#", Direction: "out", Priority: "normal"}},
+		{"# both # all", config.BridgeTopic{Filter: "#", Direction: "both", Priority: "normal"}},
+		{"a/+ IN 2", config.BridgeTopic{Filter: "a/+", Direction: "in", Priority: "normal", QoS: 2}},
+		{"# both 2 local/ remote/", config.BridgeTopic{Filter: "#", Direction: "both", Priority: "normal", QoS: 2, Local: "local/", Remote: "remote/"}},
+		{`a out 1 "" remote/`, config.BridgeTopic{Filter: "a", Direction: "out", Priority: "normal", QoS: 1, Remote: "remote/"}},
+		{`a out 1 local/ ""`, config.BridgeTopic{Filter: "a", Direction: "out", Priority: "normal", QoS: 1, Local: "local/"}},
+		{`"" in 0 local remote`, config.BridgeTopic{Direction: "in", Priority: "normal", Local: "local", Remote: "remote"}},
+		{`"living room/#" out 1`, config.BridgeTopic{Filter: "living room/#", Direction: "out", Priority: "normal", QoS: 1}},
 	} {
 		cfg, err := Import(Mosquitto, "f", []byte("connection c\naddress h\ntopic "+tt.text+"\n"))
 		if err != nil {
@@ -86,7 +86,7 @@ bridge_tcp_keepalive 1 2 3
 		Addresses: []string{"mqtts://h:1883"}, RoundRobin: true, LocalAddress: "127.0.0.1", ClientID: "id", Username: "me", Password: config.NewSecret("my secret"),
 		Version: "5.0", CleanStart: true, SessionExpiry: time.Minute, KeepAlive: 5 * time.Second, Timeout: 30 * time.Second,
 		RetryMinimum: 10 * time.Second, RetryMaximum: time.Minute, Start: "lazy", IdleTimeout: 5 * time.Second, ReceiveMaximum: 7, MaximumPacket: 1000,
-		Topics: []config.BridgeTopic{{Filter: "x", Direction: "in", QoS: 1, Local: "a/", Remote: "b/"}, {Filter: "t", Direction: "out"}},
+		Topics: []config.BridgeTopic{{Filter: "x", Direction: "in", Priority: "normal", QoS: 1, Local: "a/", Remote: "b/"}, {Filter: "t", Direction: "out", Priority: "normal"}},
 		State:  "here", StateTopic: "state", SyncRetained: "auto", OfflineQueue: "all",
 		TLS: config.ClientTLS{CAFile: "ca", CertFile: "cert", KeyFile: "key", Verify: "authority", ALPN: "mqtt", MinimumVersion: "1.3"},
 	}

@@ -20,7 +20,7 @@ func withOverlapQoS(all []config.BridgeTopic) (result []config.BridgeTopic) {
 				continue
 			}
 			if filter, ok := strings.CutPrefix(commonFilter(a, b), first.Local); ok && (filter != "" || first.Remote != "") {
-				added = append(added, config.BridgeTopic{Filter: filter, Direction: "out", QoS: later.QoS, Local: first.Local, Remote: first.Remote})
+				added = append(added, config.BridgeTopic{Filter: filter, Direction: "out", Priority: "normal", QoS: later.QoS, Local: first.Local, Remote: first.Remote})
 			}
 		}
 		slices.SortStableFunc(added, func(a, b config.BridgeTopic) int { return int(b.QoS) - int(a.QoS) })

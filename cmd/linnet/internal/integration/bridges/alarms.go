@@ -18,10 +18,14 @@ func (set *Set) Alarms() (all []apitypes.Alarm) {
 	all = append(set.conflicts.alarms(), set.newStore.alarms()...)
 	stalls := set.stalls
 	set.stalls = map[string]stall{}
-	for _, b := range set.running() {
+	isDown := map[string]bool{}
+	for _, b := range set.runningQueues() {
 		s := b.hook.Status()
 		if all = append(all, placeholderAlarms(&s)...); !s.Connected && s.LastError != "" {
-			all = append(all, targetAlarm(&s, b.config.MQTT.OfflineQueue))
+			if !isDown[b.config.Name] { // both queues have the same connection
+				all = append(all, targetAlarm(&s, b.config.MQTT.OfflineQueue))
+			}
+			isDown[b.config.Name] = true
 		} else if set.stalls[s.Name] = stalls[s.Name].after(&s); set.stalls[s.Name].lasts() {
 			all = append(all, apitypes.Alarm{
 				Name: "bridge", Subject: s.Name,
@@ -136,7 +140,7 @@ func (dlq Refused) Alarms() (all []apitypes.Alarm) {
 			continue
 		}
 		text := fmt.Sprintf("the target of %s refuses every message (%d in the dead-letter queue, %d queued)", s.Name, s.Refused, s.Waiting)
-		if dlq.Bridges.named(s.Name) != nil {
+		if dlq.Bridges.named(mainName(s.Name)) != nil {
 			text += ": " + quote.Omit(s.LastError)
 		}
 		all = append(all, apitypes.Alarm{
@@ -204,7 +208,7 @@ func IsSubjectRemoved(cfg *config.Config, alarm, subject string) bool {
 	case "consumer_group_limit", "consumer_group_stalled", "consumer_group_inactive", "consumer_group_mismatch", "consumer_group_qos0":
 		return !slices.Contains(config.ConsumerList.Names(cfg), subject)
 	case "bridge", "bridge_client_id":
-		return cfg.Bridge(subject) == nil && !isRuleConnection(cfg, subject)
+		return cfg.Bridge(mainName(subject)) == nil && !isRuleConnection(cfg, subject)
 	case "bridge_refusing", "dead_letters", "empty_placeholder":
 		if strings.HasPrefix(subject, "webhook-") { // the name is generated
 			return false
@@ -218,7 +222,7 @@ func IsSubjectRemoved(cfg *config.Config, alarm, subject string) bool {
 		return false
 	}
 	if !isRule {
-		return cfg.Bridge(owner) == nil
+		return cfg.Bridge(mainName(owner)) == nil
 	}
 	owner, _, _ = strings.Cut(owner, ":") // a target or a topic may follow
 	return !slices.Contains(config.RuleList.Names(cfg), owner)

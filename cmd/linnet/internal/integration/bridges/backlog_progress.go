@@ -42,11 +42,18 @@ func (set *Set) WatchBacklogs(alarms func() []apitypes.Alarm) (stop func()) {
 func (set *Set) sampleBacklogs(alarms func() []apitypes.Alarm) {
 	names, next := sync.OnceValue(func() []string { return alarmNames(alarms()) }), map[string]lag{}
 	for _, b := range set.running() {
-		s, m := b.hook.Status(), &b.config.MQTT
+		m := &b.config.MQTT
 		report := apitypes.SiteReport{OnDemand: m.Start == "lazy"}
-		if hasBacklog(&s) {
-			next[b.name] = set.backlogs.of(b.name).after(&s)
-			report.Queued, report.QueuedBytes, report.BacklogProgress = int64(s.Waiting), s.WaitingBytes, next[b.name].progress()
+		for _, queue := range []*bridge.Bridge{b.hook.Priority(), b.hook} { // the progress is that of the last to finish
+			if queue == nil {
+				continue
+			}
+			if s := queue.Status(); hasBacklog(&s) {
+				next[s.Name] = set.backlogs.of(s.Name).after(&s)
+				report.Queued += int64(s.Waiting)
+				report.QueuedBytes += s.WaitingBytes
+				report.BacklogProgress = next[s.Name].progress()
+			}
 		}
 		if target, ok := b.hook.Options().Target.(*watchedTarget); ok && m.State != "here" && m.State != "off" && m.StateTopic == "" {
 			report.Alarms = names()

@@ -64,22 +64,26 @@ func (set *Set) Prepare(next *config.Config) (apply func() error, err error) {
 	}
 	return func() error {
 		defer set.updateUnchangedRules(next)
+		if len(set.runningQueues()) > len(set.running()) {
+			defer set.removals.Add(1) // a bridge that gets another kind of target leaves its priority queue
+		}
 		return set.apply(entries)
 	}, errors.Join(errs...)
 }
 
-// LeftoverQueue returns the client ID of the session that a removed bridge with this name has left, or "".
-func (set *Set) LeftoverQueue(name string) string {
-	id := bridge.SessionPrefix + name
-	if _, ok := set.server.Session(id); !ok || set.named(name) != nil {
-		return ""
+// LeftoverQueues returns the client IDs of the sessions that a removed bridge with this name has left.
+func (set *Set) LeftoverQueues(name string) (ids []string) {
+	for _, id := range []string{bridge.SessionPrefix + name, bridge.SessionPrefix + name + bridge.PrioritySuffix} {
+		if _, ok := set.server.Session(id); ok && set.named(name) == nil {
+			ids = append(ids, id)
+		}
 	}
-	return id
+	return ids
 }
 
 // find returns the bridge with a name.
 func (set *Set) find(name string) (*bridge.Bridge, error) {
-	if b := set.named(name); b != nil {
+	if b := set.named(mainName(name)); b != nil {
 		return b.hook, nil
 	}
 	return nil, rest.ErrNoBridge

@@ -65,8 +65,8 @@ func LagAlarms(set *Set, rs *Rules) func() []apitypes.Alarm {
 				})
 			}
 		}
-		for _, b := range set.running() {
-			check(b.hook.Status(), "bridge", "the target of bridge "+b.config.Name)
+		for _, b := range set.runningQueues() {
+			check(b.hook.Status(), "bridge", "the target of bridge "+b.name)
 		}
 		for _, r := range rs.running() {
 			for _, s := range rs.statuses(r) {

@@ -27,7 +27,7 @@ func (*Set) Describe(c chan<- *prometheus.Desc) {
 
 // Collect sends the current metrics.
 func (set *Set) Collect(c chan<- prometheus.Metric) {
-	for _, b := range set.running() {
+	for _, b := range set.runningQueues() {
 		s := b.hook.Status()
 		gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 			c <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, append([]string{s.Name}, labels...)...)
@@ -42,7 +42,9 @@ func (set *Set) Collect(c chan<- prometheus.Metric) {
 		if !s.Oldest.IsZero() {
 			oldest = time.Since(s.Oldest).Seconds()
 		}
-		gauge(bridgeConnected, connected, b.config.Target())
+		if b.name == b.config.Name { // a priority queue has no connection of its own
+			gauge(bridgeConnected, connected, b.config.Target())
+		}
 		gauge(bridgeWaiting, float64(s.Waiting))
 		gauge(bridgeBytes, float64(s.WaitingBytes))
 		gauge(bridgeOldest, oldest)

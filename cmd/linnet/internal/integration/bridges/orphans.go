@@ -57,6 +57,9 @@ func storedQueues(server *mqtt.Server) (names []string) {
 
 func orphanAlarm(name string, messages int) apitypes.Alarm {
 	remedy := "configure the bridge or rule under its old name again"
+	if main := mainName(name); main != name {
+		remedy = fmt.Sprintf("configure an MQTT bridge with the name %s again", main)
+	}
 	if own, ok := strings.CutPrefix(name, webhookPrefix); ok {
 		remedy = fmt.Sprintf("set name: %q on the webhook that should get them", own)
 	}

@@ -37,7 +37,7 @@ func refusedOf(r *config.BridgeRefused) bridge.RefusedOptions {
 }
 
 func (dlq Refused) all() (all []*bridge.Bridge) {
-	for _, b := range dlq.Bridges.running() {
+	for _, b := range dlq.Bridges.runningQueues() {
 		all = append(all, b.hook)
 	}
 	for _, r := range dlq.Rules.running() {

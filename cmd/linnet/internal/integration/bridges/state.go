@@ -15,7 +15,7 @@ import (
 // List implements rest.Bridges.
 func (set *Set) List() []apitypes.Bridge {
 	list := []apitypes.Bridge{}
-	for _, b := range set.running() {
+	for _, b := range set.runningQueues() {
 		one, q := adapt.Bridges(b.hook).List()[0], &b.config.Queue
 		one.Target = b.config.Target()
 		one.WaitingMaximum, one.WaitingBytesMaximum = cmp.Or(q.MaximumMessages, one.WaitingMaximum), cmp.Or(q.MaximumBytes, one.WaitingBytesMaximum) // without a burst
@@ -50,6 +50,7 @@ func (set *Set) Resume(name string) error {
 // Try reconnects with the current secrets, and waits until the target has accepted a waiting message, or
 // there is a reason why not.
 func (set *Set) Try(ctx context.Context, name string) (apitypes.BridgeAttempt, error) {
+	name = mainName(name)
 	b := set.named(name)
 	if b == nil {
 		return apitypes.BridgeAttempt{}, rest.ErrNoBridge

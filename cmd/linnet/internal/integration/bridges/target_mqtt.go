@@ -44,7 +44,7 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	}
 	for _, t := range m.Topics {
 		o.Topics = append(o.Topics, remote.Topic{
-			Pattern: t.Filter, Direction: bridgeDirections[t.Direction], QoS: t.QoS, Local: t.Local, Remote: t.Remote,
+			Pattern: t.Filter, Direction: bridgeDirections[t.Direction], QoS: t.QoS, Local: t.Local, Remote: t.Remote, HighPriority: t.Priority == "high",
 		})
 	}
 	return remote.New(o)
