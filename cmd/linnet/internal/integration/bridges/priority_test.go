@@ -7,15 +7,34 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
+
+// expectSeries checks how many series each of some metrics has.
+func expectSeries(t *testing.T, c prometheus.Collector, want map[string]int) {
+	t.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(c)
+	families, err := registry.Gather()
+	got := map[string]int{}
+	for _, family := range families {
+		if _, ok := want[family.GetName()]; ok {
+			got[family.GetName()] = len(family.GetMetric())
+		}
+	}
+	if err != nil || !maps.Equal(got, want) {
+		t.Errorf("the series are %v, want %v: %v", got, want, err)
+	}
+}
 
 func TestLifeOfAPriorityQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFileBridges(t)
 		load := func(priority string) { // a lazy bridge that is paused never connects
-			f.load(fmt.Sprintf("{name: b, mqtt: {addresses: ['mqtt://127.0.0.1:1'], client_id: site, start: lazy, topics: [{filter: a, priority: %s}, {filter: '#'}]}}", priority), "")
+			f.load(fmt.Sprintf("{name: b, window: 1, mqtt: {addresses: ['mqtt://127.0.0.1:1'], client_id: site, start: lazy, topics: [{filter: a, priority: %s}, {filter: '#'}]}}", priority), "")
 		}
 		expect := func(step string, want map[string]int, orphans int) {
 			t.Helper()
@@ -36,6 +55,12 @@ func TestLifeOfAPriorityQueue(t *testing.T) {
 		load("high")
 		expect("without messages", map[string]int{"b": 0, "b~high": 0}, 0)
 		f.must(f.server.Publish("a", []byte("alarm"), false, 1))
+		f.must(f.server.Publish("a", []byte("junk"), false, 1))
+		expect("with junk", map[string]int{"b": 0, "b~high": 2}, 0)
+		if got, err := f.server.PurgeQueue(t.Context(), bridge.SessionPrefix+"b~high", "a"); err != nil || got.Removed != 1 {
+			t.Fatalf("the purge: %+v, %v", got, err)
+		}
+		expectSeries(t, f.Set, map[string]int{"linnet_bridge_connected": 1, "linnet_bridge_waiting_messages": 2})
 		queued := map[string]int{"b": 0, "b~high": 1}
 		expect("with priority", queued, 0)
 		for _, priority := range []string{"high", "normal"} {
