@@ -56,6 +56,7 @@ bridges:
       keep_alive: 20s
       retry_maximum: 5s
       topics:
+        - {filter: alarm/#, remote_prefix: %[1]s/, priority: high}
         - {filter: tele/#, remote_prefix: %[1]s/}
         - {filter: cmd/#, remote_prefix: %[1]s/, direction: in}
 `
@@ -156,6 +157,7 @@ func TestSitesAfterADayOffline(t *testing.T) {
 		return north.bridge().RemainingSeconds > 0 && center.countSites(func(s *apitypes.Site) bool { return s.Report.RemainingSeconds > 0 }) > 0
 	})
 	t.Logf("at the center:\n%s", center.run("sites"))
+	checkAlarmOvertakes(north, center.subscribe(office("control-room"), "north/alarm/#", 0))
 	for range 2 { // so that readings are sent again
 		queued := north.bridge().Waiting
 		north.uplink.reset()
@@ -175,6 +177,15 @@ func TestSitesAfterADayOffline(t *testing.T) {
 		for pump := range pumps {
 			checkReadings(s, pump, backEnd, database, returned)
 		}
+	}
+}
+
+// checkAlarmOvertakes requires a new alarm to arrive while the site still has a backlog.
+func checkAlarmOvertakes(s *site, alarms *inbox) {
+	must(s.t, publish(s.t.Context(), s.connect(client.Options{ClientID: "sensor"}), "alarm/dry-run", "pump 3", false))
+	await(s.t, "the alarm has arrived", func() bool { return alarms.count() == 1 })
+	if s.bridge().Waiting == 0 {
+		s.t.Error("the alarm has waited for the backlog")
 	}
 }
 
