@@ -20,6 +20,7 @@ const (
 	keepAliveProbes         = 9 // unanswered probes before a connection is dropped
 	defaultHandshakeTimeout = 10 * time.Second
 	defaultWebsocketPath    = "/mqtt"
+	defaultPacketSize       = 16 << 20 // as in package mqtt
 )
 
 // Config holds a listener's settings other than its address. The zero value and
@@ -73,6 +74,13 @@ type Config struct {
 	// to pages from the request's own host name. "null" allows pages with an opaque origin, and "*" allows
 	// all. Clients that are not browsers send no Origin and are always allowed.
 	WebsocketOrigins []string
+
+	// WebsocketCompression compresses the messages of WebSocket clients that offer permessage-deflate (RFC 7692).
+	WebsocketCompression bool
+
+	// WebsocketPacketSize returns the broker's maximum packet size, for each new connection with compression. A message
+	// that inflates to more than that plus 64 KiB closes the connection. nil means 16 MiB.
+	WebsocketPacketSize func() uint32
 
 	// WebsocketPages handles a WebSocket listener's HTTP requests other than
 	// upgrades at WebsocketPath, such as pages or an API on the same port; nil
@@ -135,6 +143,13 @@ func (c *Config) withDefaults() Config {
 	out.ProxyTrusted = append([]netip.Prefix(nil), out.ProxyTrusted...)
 	out.WebsocketOrigins = append([]string(nil), out.WebsocketOrigins...)
 	return out
+}
+
+func (c *Config) maxPacketSize() int {
+	if c.WebsocketPacketSize == nil {
+		return defaultPacketSize
+	}
+	return int(c.WebsocketPacketSize())
 }
 
 // validate returns an error that names the field that is invalid.

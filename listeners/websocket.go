@@ -13,6 +13,8 @@ import (
 	"sync"
 
 	"github.com/gobwas/ws"
+
+	"github.com/linnetmq/linnet/internal/wsdeflate"
 )
 
 // MQTT over WebSocket works in four steps:
@@ -23,7 +25,8 @@ import (
 //     a new goroutine.
 //   - WebsocketConn (wsconn.go) presents the frames as a byte stream, and answers ping and close frames.
 //   - wsDecoder (wsdecoder.go) unmasks payloads in place in the caller's buffer, and wsWriter (wswriter.go)
-//     writes one whole frame at a time under wsLock (wslock.go).
+//     writes one whole frame at a time under wsLock (wslock.go). If the handshake has negotiated compression,
+//     wscompress.go passes the payloads through package wsdeflate.
 //
 // No data frame is ever buffered, so an idle connection holds no buffer and a declared frame length costs no
 // memory. The reader never waits for a writer to send a pong.
@@ -140,6 +143,11 @@ func (l *Websocket) hijack(w http.ResponseWriter, r *http.Request, protocol stri
 		Timeout:  l.cfg.HandshakeTimeout,
 		Protocol: func(offered string) bool { return offered == protocol },
 	}
+	var deflate *wsdeflate.Negotiation
+	if l.cfg.WebsocketCompression {
+		deflate = new(wsdeflate.Negotiation)
+		upgrader.Negotiate = deflate.Negotiate
+	}
 	conn, rw, _, err := upgrader.Upgrade(r, w)
 	if err != nil {
 		if conn != nil {
@@ -156,6 +164,9 @@ func (l *Websocket) hijack(w http.ResponseWriter, r *http.Request, protocol stri
 	}
 	c := newWebsocketConn(conn, early)
 	c.from = provenanceOf(r, l.cfg.ProxyTrusted)
+	if deflate != nil && deflate.MessageSize > 0 {
+		c.enableCompression(deflate.MessageSize, l.cfg.maxPacketSize())
+	}
 	return c, nil
 }
 

@@ -28,7 +28,7 @@ type WebsocketHandler struct {
 //	mux.Handle("/mqtt", web)
 //
 // Subprotocols and origins are checked as by NewWebsocket. Of cfg, which may be nil, only WebsocketOrigins,
-// ProxyTrusted and HandshakeTimeout apply: TLS and paths are up to the HTTP server. Its timeouts and its
+// WebsocketCompression, WebsocketPacketSize, ProxyTrusted and HandshakeTimeout apply: TLS and paths are up to the HTTP server. Its timeouts and its
 // Shutdown do not affect upgraded connections; the broker ends them.
 func NewWebsocketHandler(id string, cfg *Config) *WebsocketHandler {
 	h := &WebsocketHandler{serving: make(chan struct{})}

@@ -28,6 +28,9 @@ func (e *wsError) Error() string { return "WebSocket: " + e.reason }
 // errTextFrame answers anything but binary data frames [MQTT-6.0.0-1].
 var errTextFrame = &wsError{ws.StatusUnsupportedData, "received a text frame, but MQTT requires binary frames"}
 
+// errReservedBits answers a misplaced RSV1 (RFC 7692, 6.1), and the other reserved bits (RFC 6455, 5.2).
+var errReservedBits = &wsError{ws.StatusProtocolError, "only RSV1 may be set, and only in the first frame of a message"}
+
 // WebsocketConn is the MQTT byte stream inside a WebSocket: Read returns payload
 // bytes without regard to frames [MQTT-6.0.0-2], Write sends one binary frame.
 // Read also answers pings and close frames, so one goroutine (and only one at a
@@ -45,6 +48,8 @@ type WebsocketConn struct {
 	writer  wsWriter
 	pong    atomic.Pointer[[]byte] // payload of the newest ping without an answer
 	closing atomic.Bool
+
+	compression *wsCompression // nil unless it was negotiated
 }
 
 // newWebsocketConn wraps a connection whose handshake is done. early is
@@ -73,6 +78,9 @@ func (c *WebsocketConn) Origin() string { return c.from.origin }
 func (c *WebsocketConn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
+	}
+	if c.compression != nil {
+		return c.readCompressed(p)
 	}
 	for c.readErr == nil {
 		n, err := c.receive(p)
@@ -180,11 +188,14 @@ func (c *WebsocketConn) fail(err error) error {
 	return err
 }
 
-// Write sends b as one binary frame [MQTT-6.0.0-1]. After an error that cut a
+// Write sends b as one binary frame [MQTT-6.0.0-1], or with compression as several if it is large. After an error that cut a
 // frame in two every later Write fails.
 func (c *WebsocketConn) Write(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
+	}
+	if c.compression != nil {
+		return c.writeCompressed(b)
 	}
 	c.writer.lock()
 	n, err := c.writer.frameLocked(ws.OpBinary, b)
@@ -207,6 +218,9 @@ func (c *WebsocketConn) CloseWrite() error {
 
 // Close sends a close frame if the socket accepts it promptly, and closes the connection.
 func (c *WebsocketConn) Close() error {
+	if c.compression != nil {
+		defer c.compression.inflater.Close()
+	}
 	c.sendClose(ws.StatusNormalClosure, "")
 	return c.conn.Close()
 }

@@ -4,6 +4,9 @@ import (
 	"io"
 
 	"github.com/gobwas/ws"
+	"github.com/gobwas/ws/wsflate"
+
+	"github.com/linnetmq/linnet/internal/wsdeflate"
 )
 
 // wsDecoder extracts frames from raw bytes, however they are split. It never buffers a data frame, whatever
@@ -15,6 +18,8 @@ type wsDecoder struct {
 	state   ws.State
 	inside  bool  // frame is the current one, its payload not complete
 	offset  uint8 // position in the mask
+
+	compressed bool // the current message is; see endMessage
 }
 
 // wsHead holds the bytes of the next frame header received so far.
@@ -114,6 +119,13 @@ func (d *wsDecoder) begin(frame ws.Header) error {
 	if frame.OpCode == ws.OpText {
 		return errTextFrame
 	}
+	if frame.Rsv != 0 { // CheckHeader allows any bits once there is an extension
+		rest, _, err := wsflate.UnsetBit(frame)
+		if err != nil || rest.Rsv != 0 {
+			return errReservedBits
+		}
+		d.compressed = true
+	}
 	if frame.OpCode.IsControl() {
 		d.control = d.control[:0]
 	} else if frame.Fin {
@@ -123,4 +135,21 @@ func (d *wsDecoder) begin(frame ws.Header) error {
 	}
 	d.frame, d.inside, d.offset = frame, true, 0
 	return nil
+}
+
+// wanted returns how many bytes to receive, up to room, without passing the end of the current header or payload.
+func (d *wsDecoder) wanted(room int) int {
+	if !d.inside {
+		return min(room, int(d.head.size()-d.head.have))
+	}
+	if d.compressed {
+		room = min(room, wsdeflate.MaxFeed)
+	}
+	return int(min(int64(room), d.frame.Length))
+}
+
+// endMessage reports whether a compressed message has been decoded completely, and then forgets it.
+func (d *wsDecoder) endMessage() bool {
+	d.compressed = d.inside || d.state.Fragmented()
+	return !d.compressed
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/gobwas/ws"
+
+	"github.com/linnetmq/linnet/internal/wsdeflate"
 )
 
 // Dial connects to o.URL and returns when the server has accepted the client.
@@ -95,6 +97,9 @@ func (t *Target) dialWebSocket(ctx context.Context, tcp *net.Dialer, config *tls
 		Protocols: []string{"mqtt"}, TLSConfig: config, NetDial: tcp.DialContext,
 		OnStatusError: func(_ int, _ []byte, answer io.Reader) { reason = responseReason(answer) },
 	}
+	if t.Compress {
+		d.Extensions = wsdeflate.Offer()
+	}
 	conn, buffered, handshake, err := d.Dial(ctx, t.Scheme+"://"+t.Address+t.Path)
 	if status, ok := errors.AsType[ws.StatusError](err); ok {
 		return nil, fmt.Errorf("the server returned HTTP %d instead of a WebSocket upgrade at %s%s", int(status), t.Path, reason)
@@ -106,8 +111,22 @@ func (t *Target) dialWebSocket(ctx context.Context, tcp *net.Dialer, config *tls
 		conn.Close() // the error that matters is this one
 		return nil, errors.New("the WebSocket server does not support the mqtt subprotocol")
 	}
-	return newWebSocketConn(conn, buffered), nil
+	c := newWebSocketConn(conn, buffered)
+	switch {
+	case len(handshake.Extensions) == 0:
+	case t.Compress && wsdeflate.Honors(handshake.Extensions):
+		c.inflater = wsdeflate.NewInflater(maxPacketSize)
+	case t.Compress: // the server would compress in a way that was not offered
+		conn.Close()
+		plain := *t
+		plain.Compress = false
+		return plain.dialWebSocket(ctx, tcp, config)
+	}
+	return c, nil
 }
+
+// maxPacketSize is the limit of MQTT, and the client's own (MQTT 5.0, 2.1.4).
+const maxPacketSize = 268_435_455 + 5
 
 // maxReasonBytes limits how much of an HTTP response body an error includes.
 const maxReasonBytes = 200

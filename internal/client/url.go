@@ -23,7 +23,12 @@ type Target struct {
 	// DialQUIC reaches a target with the scheme quic. The caller sets it, so that only programs that
 	// speak QUIC link it.
 	DialQUIC DialFunc
+	// Compress offers permessage-deflate (RFC 7692) to a target with the scheme ws or wss. The caller sets it.
+	Compress bool
 }
+
+// IsWebSocket reports whether the scheme is ws or wss.
+func (t *Target) IsWebSocket() bool { return t.Scheme == "ws" || t.Scheme == "wss" }
 
 // schemes maps the spellings of a scheme to ours, and to its default port.
 var schemes = map[string]struct{ name, port string }{

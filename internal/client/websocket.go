@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/gobwas/ws"
+	"github.com/gobwas/ws/wsflate"
+
+	"github.com/linnetmq/linnet/internal/wsdeflate"
 )
 
 // webSocketConn is a byte stream over the binary frames of a WebSocket. Reading
@@ -18,6 +21,10 @@ type webSocketConn struct {
 	net.Conn
 	in   *bufio.Reader
 	left int64 // unread payload bytes of the current frame
+
+	inflater   *wsdeflate.Inflater // nil unless compression was negotiated
+	compressed bool                // the current message is, and has not been fed completely
+	fragmented bool                // more frames of the current message follow
 
 	mu     sync.Mutex // one frame at a time is written
 	closed bool       // a close frame was sent
@@ -35,11 +42,44 @@ func (c *webSocketConn) NetConn() net.Conn { return c.Conn }
 
 // Read reads from the payload of data frames and answers control frames.
 func (c *webSocketConn) Read(p []byte) (int, error) {
-	for c.left == 0 {
-		if err := c.nextFrame(); err != nil {
+	for len(p) > 0 {
+		if c.inflater != nil {
+			if n, err := c.inflater.Read(p); err != nil {
+				return 0, fmt.Errorf("WebSocket: %w", err)
+			} else if n > 0 {
+				return n, nil
+			}
+		}
+		var err error
+		switch {
+		case c.compressed && (c.left > 0 || !c.fragmented):
+			err = c.feed(p[:min(len(p), wsdeflate.MaxFeed)])
+		case c.left > 0:
+			return c.readPayload(p)
+		default:
+			err = c.nextFrame()
+		}
+		if err != nil {
 			return 0, err
 		}
 	}
+	return 0, nil
+}
+
+// feed passes the next part of a compressed message to the inflater.
+func (c *webSocketConn) feed(scratch []byte) (err error) {
+	n := 0
+	if c.left > 0 {
+		if n, err = c.readPayload(scratch); n == 0 {
+			return err
+		}
+	}
+	c.compressed = c.left > 0 || c.fragmented
+	c.inflater.Feed(scratch[:n], !c.compressed)
+	return nil
+}
+
+func (c *webSocketConn) readPayload(p []byte) (int, error) {
 	n, err := c.in.Read(p[:min(int64(len(p)), c.left)])
 	c.left -= int64(n)
 	if err == io.EOF {
@@ -54,11 +94,16 @@ func (c *webSocketConn) nextFrame() error {
 	if err != nil {
 		return err
 	}
+	h, compressed, err := wsflate.UnsetBit(h) // RFC 7692, 6.1
 	switch {
+	case err != nil || h.Rsv != 0 || (compressed && c.inflater == nil):
+		return errors.New("WebSocket: the server set a reserved bit")
+	case c.compressed && h.OpCode == ws.OpBinary:
+		return errors.New("WebSocket: the server started a message inside another one")
 	case h.Masked:
 		return errors.New("WebSocket: the server sent a masked frame")
 	case h.OpCode == ws.OpBinary || h.OpCode == ws.OpContinuation:
-		c.left = h.Length
+		c.left, c.fragmented, c.compressed = h.Length, !h.Fin, c.compressed || compressed
 		return nil
 	case h.OpCode.IsControl() && h.Length <= ws.MaxControlFramePayloadSize:
 		return c.control(h)
@@ -82,9 +127,16 @@ func (c *webSocketConn) control(h ws.Header) error {
 	}
 }
 
-// Write sends p as one binary frame.
+// Write sends p as one binary frame. With compression, p should hold at most one packet and wsdeflate.MaxMessage bytes.
 func (c *webSocketConn) Write(p []byte) (int, error) {
-	if err := c.frame(ws.NewBinaryFrame(p)); err != nil {
+	f := ws.NewBinaryFrame(p)
+	if c.inflater != nil {
+		if payload, ok := wsdeflate.Compress(nil, p); ok {
+			f = ws.NewBinaryFrame(payload)
+			f.Header.Rsv = ws.Rsv(true, false, false) // RFC 7692, 6
+		}
+	}
+	if err := c.frame(f); err != nil {
 		return 0, err
 	}
 	return len(p), nil
@@ -110,6 +162,9 @@ const closeTimeout = time.Second
 
 // Close sends a close frame and closes the connection.
 func (c *webSocketConn) Close() error {
+	if c.inflater != nil {
+		defer c.inflater.Close()
+	}
 	_ = c.Conn.SetWriteDeadline(time.Now().Add(closeTimeout))                       // also unblocks a stuck writer
 	_ = c.frame(ws.NewCloseFrame(ws.NewCloseFrameBody(ws.StatusNormalClosure, ""))) // the server may be gone already
 	return c.Conn.Close()

@@ -62,6 +62,9 @@ type Options struct {
 	DialQUIC func(ctx context.Context, address string, from net.IP, config *tls.Config) (net.Conn, error)
 	// LocalAddress is the local IP address to connect from. With "", the system chooses.
 	LocalAddress string
+	// Compression offers WebSocket's compression, permessage-deflate (RFC 7692). All URLs must be ws or wss. If the remote
+	// broker declines, the connection is not compressed.
+	Compression bool
 
 	// ClientID identifies the bridge to the remote broker, and must be unique there.
 	ClientID string
@@ -185,6 +188,9 @@ func (o *Options) parseURLs() ([]client.Target, error) {
 		}
 		if t.DialQUIC = o.DialQUIC; t.Scheme == "quic" && o.DialQUIC == nil {
 			return nil, errors.New("bridge: DialQUIC is required for a quic:// URL; set it to Dial from package listeners/quic")
+		}
+		if t.Compress = o.Compression; t.Compress && !t.IsWebSocket() {
+			return nil, fmt.Errorf("bridge: Compression needs WebSocket; use a ws:// or wss:// URL for %s", t.Address)
 		}
 		all = append(all, t)
 	}

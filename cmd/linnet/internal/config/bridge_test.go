@@ -18,6 +18,8 @@ func TestBridges(t *testing.T) {
 		{"no target", "{name: a, filters: [s/#]}", "a target is required; set one of mqtt, kafka"},
 		{"two targets", "{name: a, filters: [s/#], kafka: {brokers: ['k:9092']}, http: {url: 'http://h'}}", "bridges[0].http: the bridge already has the target kafka"},
 		{"to MQTT", "{name: a, mqtt: {addresses: ['mqtt://h'], version: 5.0, session_expiry: 7d, maximum_packet_size: 1MiB, topics: [{filter: a/#, direction: both, qos: 2, local_prefix: x/}]}}", ""},
+		{"compression", "{name: a, mqtt: {addresses: ['ws://h', 'wss://h'], compression: true, topics: [{filter: a}]}}", ""},
+		{"compression without WebSocket", "{name: a, mqtt: {addresses: ['ws://h', 'mqtts://h'], compression: true, topics: [{filter: a}]}}", "addresses[1]: compression needs WebSocket; use a ws://"},
 		{"no topics for MQTT", "{name: a, mqtt: {addresses: ['mqtt://h']}}", "bridges[0].mqtt.topics: at least one topic is required"},
 		{"a password in an address", "{name: a, mqtt: {addresses: ['mqtt://h', 'mqtt://u:p@h'], topics: [{filter: a}]}}", "bridges[0].mqtt.addresses[1]: a password in the URL would be visible"},
 		{"a password in a URL", "{name: a, filters: [s], http: {url: 'http://u:p@h'}}", "bridges[0].http.url: a password in the URL would be visible"},

@@ -63,6 +63,7 @@ func TestValidateNamesTheError(t *testing.T) {
 		{"CA without verify", tls(func(c *Certificates) { c.CAFile = "a" }), "listeners[0].tls.client_ca_file: has no effect"},
 		{"certificates without TLS", first(func(l *Listener) { l.TLS.CertFile = "c" }), "listeners[0].tls: TLS settings have no effect with the protocol tcp"},
 		{"path without WebSocket", first(func(l *Listener) { l.Path = "/x" }), "listeners[0].path: has no effect with the protocol tcp"},
+		{"compression without WebSocket", first(func(l *Listener) { l.Compression = true }), "listeners[0].compression: has no effect with the protocol tcp, only with ws and wss"},
 		{"origins without WebSocket", first(func(l *Listener) { l.Origins = []string{"*"} }), "listeners[0].origins: has no effect"},
 		{"mode without unix", first(func(l *Listener) { l.UnixMode = "0600" }), "listeners[0].unix_mode: has no effect"},
 		{"connections of statistics", func(c *Config) {

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -13,6 +14,7 @@ type BridgeMQTT struct {
 	Addresses    []string // URLs
 	RoundRobin   bool
 	LocalAddress string
+	Compression  bool
 	TLS          ClientTLS
 
 	ClientID       string
@@ -71,6 +73,7 @@ func (m *BridgeMQTT) keys() Keys {
 	ks = append(ks, Keys{
 		{"tls", Group(m.TLS.keys()), "TLS settings for mqtts, wss and quic."},
 		{"local_address", Checked(&m.LocalAddress, "", "an IP address", validIP), "Local IP address to connect from. Default: chosen by the operating system."},
+		{"compression", Boolean(&m.Compression, false), "Compress the connection, if the remote broker accepts that (ws and wss addresses only)."},
 		{"version", Choice(&m.Version, "auto", "auto", "5.0", "3.1.1", "3.1"), "MQTT version. auto tries 5.0 and falls back to 3.1.1 if the remote broker refuses it."},
 		{
 			"announce", Boolean(&m.Private, true),
@@ -153,6 +156,9 @@ func (m *BridgeMQTT) validate(v *validation, path string) {
 	for i, address := range m.Addresses {
 		if hasLogin(address) {
 			v.add(Element(path+".addresses", i), "a password in the URL would be visible when the configuration is displayed; use username and password_file")
+		}
+		if scheme, _, _ := strings.Cut(address, "://"); m.Compression && scheme != WebSocket && scheme != WebSockets {
+			v.add(Element(path+".addresses", i), "compression needs WebSocket; use a ws:// or wss:// address, or remove compression")
 		}
 	}
 	if len(m.Topics) == 0 {

@@ -84,6 +84,10 @@ func (l *Listener) buildKeys() Keys {
 			"origins", with(transport|reconnect|gatewayRestart, Words(&l.Origins, origin.Want, origin.Valid)),
 			`Web origins that can connect, in addition to the origin of the requested host (ws and wss only). "*" allows any origin, and "null" allows pages without an origin.`,
 		},
+		{
+			"compression", with(neutral|reopen|gatewayRestart, Boolean(&l.Compression, false)),
+			"Compress the connections of clients that offer permessage-deflate (ws and wss only). It costs CPU time, and browsers always offer it.",
+		},
 		{"proxy_protocol", with(transport|reconnect|gatewayRestart, Boolean(&l.ProxyProtocol, false)), "Require a PROXY protocol header on every connection, and use the address in it as the client's address."},
 		{
 			"proxy_trusted", with(transport|reconnect|gatewayRestart, Words(&l.ProxyTrusted, "networks such as 10.0.0.0/8", validNetwork)),

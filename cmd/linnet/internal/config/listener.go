@@ -38,6 +38,7 @@ type Listener struct {
 	Backends         []string // that authenticate its clients; none: all
 	Path             string   // of a WebSocket
 	Origins          []string
+	Compression      bool // of WebSocket messages
 	TLS              Certificates
 	ProxyProtocol    bool
 	ProxyTrusted     []string

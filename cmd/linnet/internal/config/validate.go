@@ -154,6 +154,7 @@ func (v *validation) listener(path string, l *Listener) {
 	if !l.IsWebSocket() {
 		v.rejectInapplicable(path+".path", l.Path != "", l, "ws and wss")
 		v.rejectInapplicable(path+".origins", len(l.Origins) > 0, l, "ws and wss")
+		v.rejectInapplicable(path+".compression", l.Compression, l, "ws and wss")
 	}
 	v.rejectInapplicable(path+".proxy_protocol", l.ProxyProtocol && l.OverUDP(), l, "TCP-based protocols")
 	if l.Protocol == CoAPs && l.TLS.MinimumVersion == "1.3" {

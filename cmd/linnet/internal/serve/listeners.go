@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ func commonListenerConfig(cfg *config.Config, l *config.Listener, sockets *liste
 		WebsocketPath: l.Path, WebsocketOrigins: l.Origins, ProxyProtocol: l.ProxyProtocol, ProxyCertificates: l.HasProxyIdentity(),
 		Sockets: sockets, AddressFamily: l.AddressFamily, MaximumTLSRecord: int(l.TLS.RecordSize),
 		HandshakeTimeout: l.HandshakeTimeout, KeepAlive: l.TCPKeepAlive, ArrivingPerAddress: pendingPerAddress(&cfg.Limits),
+		WebsocketCompression: l.Compression, WebsocketPacketSize: func() uint32 { return cmp.Or(l.PacketSize, cfg.Capabilities.MaximumPacketSize) },
 	}
 	if a, shared := &cfg.Admin, cfg.AdminAt(); (a.OIDC.Issuer != "" || a.TrustedHeaders.Enabled) && (l.ID == config.AdminID || shared != nil && shared.ID == l.ID) {
 		c.MaximumHeaderBytes = ssoHeaderBytes

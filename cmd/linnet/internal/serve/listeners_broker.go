@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -127,6 +128,10 @@ func (b *broker) listenerConfig(cfg *config.Config, l *config.Listener) (*listen
 	c, err := commonListenerConfig(cfg, l, b.sockets)
 	if err != nil {
 		return nil, err
+	}
+	c.WebsocketPacketSize = func() uint32 { // it can change while the listener stays open
+		o := b.Options()
+		return cmp.Or(o.ListenerPacketSize[l.ID], o.Capabilities.MaximumPacketSize)
 	}
 	if b.endpoints != nil {
 		c.Relayed = b.endpoints.Open(l.ID)

@@ -89,6 +89,9 @@ listeners:
   #   # allows any origin, and "null" allows pages without an origin. Allowed: a scheme and host such as
   #   # https://app.example.com (without a wildcard or the scheme's default port), "*" or "null".
   #   origins: []
+  #   # Compress the connections of clients that offer permessage-deflate (ws and wss only). It costs CPU
+  #   # time, and browsers always offer it.
+  #   compression: false
   #   # Require a PROXY protocol header on every connection, and use the address in it as the client's
   #   # address.
   #   proxy_protocol: false
@@ -1597,6 +1600,8 @@ sparkplug: false
   #       minimum_version: "1.2"
   #     # Local IP address to connect from. Default: chosen by the operating system. Allowed: an IP address.
   #     local_address: ""
+  #     # Compress the connection, if the remote broker accepts that (ws and wss addresses only).
+  #     compression: false
   #     # MQTT version. auto tries 5.0 and falls back to 3.1.1 if the remote broker refuses it. Allowed: auto,
   #     # 5.0, 3.1.1 or 3.1.
   #     version: auto

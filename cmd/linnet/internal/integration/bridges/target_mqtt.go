@@ -30,7 +30,7 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 		return nil, fmt.Errorf("client_id is required because the host name is unavailable: %w", err)
 	}
 	o := remote.Options{
-		URLs: m.Addresses, RoundRobin: m.RoundRobin, TLS: secure, DialQUIC: quic.Dial, LocalAddress: m.LocalAddress,
+		URLs: m.Addresses, RoundRobin: m.RoundRobin, TLS: secure, DialQUIC: quic.Dial, LocalAddress: m.LocalAddress, Compression: m.Compression,
 		ClientID: cmp.Or(m.ClientID, host+"."+b.Name), Username: m.Username, CurrentPassword: currentPassword(m.Password, password, log),
 		Version: bridgeVersions[m.Version], Ordinary: !m.Private, CleanStart: m.CleanStart, SessionExpiry: m.SessionExpiry,
 		NoRetain: !m.Retain, NoUnsubscribe: !m.Unsubscribe, Inflight: min(b.Window, remote.MaximumInflight),
