@@ -9,6 +9,12 @@
 // servers that run.
 //
 //	go run ./bench/bridge -drain -n 200000 -rounds 3 -to kafka,postgresql -profiles /tmp
+//
+// With -slow it measures how fast a backlog of varied JSON readings crosses a link of 64 kbit/s.
+// With compression, Linnet's bridge should have three times the rate of Mosquitto's, and without
+// it no less than Mosquitto's.
+//
+//	go run ./bench/bridge -slow 5000
 package main
 
 import (
@@ -34,6 +40,7 @@ func main() {
 	n := flag.Int("n", 300_000, "number of `messages` (64 bytes, QoS 1)")
 	only := flag.String("to", "", "measure only bridges to this target: mqtt or kafka; with -drain, a list from kafka,postgresql,mysql,mqtt,http,file,rabbitmq")
 	drain := flag.Bool("drain", false, "compare how fast queues are drained")
+	slow := flag.Int("slow", 0, "compare how fast this number of JSON `readings` crosses a link of 64 kbit/s")
 	d := new(drainBench)
 	flag.IntVar(&d.rounds, "rounds", 3, "with -drain: number of rounds")
 	flag.StringVar(&d.kafka, "kafka", "", "with -drain: `address` of a Kafka broker with the topic bench (default: a mock that discards messages)")
@@ -47,6 +54,8 @@ func main() {
 	switch {
 	case *role != "":
 		err = roles[*role](ctx, os.Stdout, *port, *n)
+	case *slow > 0:
+		err = (&slowBench{*linnet, *mosquitto, readings(*slow)}).measureAll(ctx, os.Stdout)
 	case *drain:
 		d.linnet, d.n = *linnet, *n
 		err = d.measureAll(ctx, os.Stdout, *only)

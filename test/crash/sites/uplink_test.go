@@ -8,15 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/linnetmq/linnet/internal/retry"
-)
-
-const (
-	bytesPerSecond = 64_000 / 8 // in each direction
-	latency        = 300 * time.Millisecond
-	segment        = 512
+	"github.com/linnetmq/linnet/test/slowlink"
 )
 
 // uplink is a TCP proxy that limits the rate, delays, and fails.
@@ -91,36 +84,13 @@ func (u *uplink) serve(ctx context.Context, site net.Conn, target string) {
 
 // carry copies one direction, until from is closed.
 func (u *uplink) carry(ctx context.Context, from, to net.Conn) {
-	type packet struct {
-		data []byte
-		due  time.Time
-	}
-	transit := make(chan packet, 1024) // more than the line holds
-	var receiver sync.WaitGroup
-	receiver.Go(func() {
-		for p := range transit {
-			if retry.Wait(ctx.Done(), time.Until(p.due)) && !u.isSilent() {
-				n, _ := to.Write(p.data) // the other direction notices a failure
-				u.carried.Add(int64(n))
-			}
-		}
+	slowlink.Carry(ctx, from, func(b []byte) {
 		if !u.isSilent() {
-			to.Close()
+			n, _ := to.Write(b) // the other direction notices a failure
+			u.carried.Add(int64(n))
 		}
 	})
-	for free := time.Now(); ; {
-		data := make([]byte, segment)
-		n, err := from.Read(data)
-		if err != nil {
-			break
-		}
-		if idleSince := time.Now().Add(-50 * time.Millisecond); free.Before(idleSince) { // a late wakeup costs no bandwidth
-			free = idleSince
-		}
-		free = free.Add(time.Duration(n) * time.Second / bytesPerSecond)
-		retry.Wait(ctx.Done(), time.Until(free))
-		transit <- packet{data[:n], free.Add(latency)}
+	if !u.isSilent() {
+		to.Close()
 	}
-	close(transit)
-	receiver.Wait()
 }
