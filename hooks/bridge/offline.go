@@ -178,7 +178,10 @@ func (q *queueControl) OnlineSince() time.Time {
 var _ TransferReporter = (*queueControl)(nil)
 
 // ReportTransfer implements TransferReporter.
-func (q *queueControl) ReportTransfer() { q.forwarder.progress.begin() }
+func (q *queueControl) ReportTransfer() {
+	q.bridge.stats.transfers.Add(1)
+	q.forwarder.progress.begin()
+}
 
 // Retained implements OfflineState.
 func (q *queueControl) Retained(topic string) (m mqtt.RetainedMessage, inbound bool) {

@@ -32,6 +32,8 @@ type Status struct {
 	Dropped   map[string]int64
 	// Received counts the inbound messages from the remote system.
 	Received int64
+	// Transfers grows while a message that needs a long time is crossing the link, in either direction.
+	Transfers int64
 	// Loops counts the messages that were stopped to prevent a loop, including those beyond Options.Hops and those that
 	// a rule has ignored. Looped has their recent topics.
 	Loops  int64
@@ -74,6 +76,7 @@ type stats struct {
 	offline                               atomic.Int64 // messages that were not queued because the target was disconnected
 	resent                                atomic.Int64 // dead letters that SendAgain has requeued
 	looped                                atomic.Int64 // messages that had already crossed the bridge
+	transfers                             atomic.Int64 // calls of ReportTransfer
 
 	target retry.State
 }
@@ -85,7 +88,7 @@ func (b *Bridge) Status() Status {
 	st := Status{Name: b.options.Name, Paused: b.paused, Dropped: map[string]int64{}, TotalDropped: map[string]int64{}}
 	b.mu.Unlock()
 	f := &b.stats
-	st.Forwarded, st.Received = f.forwarded.Load(), f.received.Load()
+	st.Forwarded, st.Received, st.Transfers = f.forwarded.Load(), f.received.Load(), f.transfers.Load()
 	st.Looped, st.Loops = b.looped.list()
 	now := f.target.Snapshot()
 	st.Connected, st.Since, st.LastErrorAt = now.Reachable, now.Since, now.ErrAt

@@ -140,8 +140,8 @@ func TestLargeMessageCrossesSlowLink(t *testing.T) {
 						s.send("out/small", "x", 1) // its PUBACK is behind the image
 					}
 					wait(size / rate * time.Second / 2)
-					if status := s.bridge.Status(); tt.connections == 1 && !status.Connected {
-						t.Errorf("the bridge counts as down during the transfer: %s", status.LastError)
+					if status := s.bridge.Status(); tt.connections == 1 && (!status.Connected || status.Transfers < 3) {
+						t.Errorf("the bridge counts as down or stalled during the transfer: %+v", status)
 					}
 					wait(time.Duration(tt.connections) * size / rate * time.Second)
 					to.expect(tt.direction+"/stop", "now")

@@ -66,7 +66,7 @@ func (s stall) next(done int64, hasWork bool) stall {
 
 // after returns the stall of a bridge that now has this status. A target that refuses messages has its own alarm.
 func (s stall) after(b *bridge.Status) stall {
-	return s.next(b.Forwarded+b.Dropped["refused"]+b.Dropped["loop"], b.Waiting > 0 && !b.Paused && !b.Refusing)
+	return s.next(b.Forwarded+b.Transfers+b.Dropped["refused"]+b.Dropped["loop"], b.Waiting > 0 && !b.Paused && !b.Refusing)
 }
 
 func (s stall) lasts() bool { return !s.since.IsZero() && time.Since(s.since) >= time.Minute }
