@@ -140,6 +140,9 @@ func mapResponseTopic(opposite []mapping, requested string) string {
 	if requested == "" {
 		return ""
 	}
+	if p, _ := find(opposite, requested); p != nil && len(p.fromPrefix) > len(p.toPrefix) { // the caller has added the prefix itself
+		return requested
+	}
 	for i := range opposite {
 		p := &opposite[i]
 		topic := strings.TrimSuffix(p.fromPrefix, "/") // a/# also matches a

@@ -58,6 +58,19 @@ func TestTopicsAreRenamed(t *testing.T) {
 	}
 }
 
+func TestResponseTopicGetsItsPrefixOnce(t *testing.T) {
+	t.Parallel()
+	out, in, err := mappings([]Topic{{Pattern: "#", Remote: "north/", Direction: Both}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, requested := range []string{"reply/1", "north/reply/1"} {
+		if remote, local := mapResponseTopic(in, requested), mapResponseTopic(out, requested); remote != "north/reply/1" || local != "reply/1" {
+			t.Errorf("%q became %q at the remote broker, and %q here", requested, remote, local)
+		}
+	}
+}
+
 func TestMapResponseTopic(t *testing.T) {
 	t.Parallel()
 	out, _, err := mappings([]Topic{
