@@ -11,10 +11,13 @@ import (
 )
 
 // Topics with high priority have a second queue (bridge.PriorityTarget), whose messages enter through a lane. They
-// bypass the other messages that are waiting to be sent or resent, one slot of the window is reserved for them, and
+// bypass the other messages that are waiting to be sent or resent, a part of the window is reserved for them, and
 // bytewindow.go keeps few bytes ahead of them. To the synchronization of retained messages, the two queues are one.
 
 var _ bridge.PriorityTarget = (*Target)(nil)
+
+// One part in urgentShare of the window is reserved, since no slot is freed while acknowledgments wait behind a download.
+const urgentShare = 4
 
 // PriorityFilters implements bridge.PriorityTarget.
 func (t *Target) PriorityFilters() (filters []string) {
@@ -137,7 +140,7 @@ func (t *Target) hasRoomForUrgent() bool {
 
 // mustYield reports whether an ordinary message has to leave the connection to urgent ones. The caller holds t.mu.
 func (t *Target) mustYield(c *conn) bool {
-	return c.bytes != nil && (c.bytes.isFull() || c.unacked >= max(1, c.window-1))
+	return c.bytes != nil && (c.bytes.isFull() || c.unacked >= max(1, c.window-max(1, c.window/urgentShare)))
 }
 
 // isSuperseded reports whether a retained message is from before its topic's priority changed, and the other queue may
