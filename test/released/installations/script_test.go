@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -73,18 +74,25 @@ func splitWords(task string) []string {
 	return words
 }
 
-// applyException replaces the recorded result of the task that an exception names as "INSTALLATION: TASK". The
-// program must then give the new result, so an exception that is no longer needed fails the test.
+// applyException replaces the recorded result of the task that an exception names as "INSTALLATION: TASK", with
+// " @2" for the second of several. The program must then give the new result, so an exception that is no longer needed fails the test.
 func applyException(recordings map[string][]step, exception step) error {
 	name, task, _ := strings.Cut(exception.task, ": ")
 	task, replacement, _ := strings.Cut(task, " => ")
+	task, number, isNumbered := cutOccurrence(task)
 	steps, matches := recordings[name], func(s step) bool { return s.task == task }
-	switch i := slices.IndexFunc(steps, matches); {
+	i := slices.IndexFunc(steps, func(s step) bool {
+		if matches(s) {
+			number--
+		}
+		return number == 0
+	})
+	switch {
 	case strings.Trim(exception.comment, "# \n") == "":
 		return fmt.Errorf("%q needs a comment with its reason", exception.task)
 	case i < 0:
 		return fmt.Errorf("%q matches no task; delete it", exception.task)
-	case slices.ContainsFunc(steps[i+1:], matches):
+	case !isNumbered && slices.ContainsFunc(steps[i+1:], matches):
 		return fmt.Errorf("%q matches several tasks", exception.task)
 	case steps[i].result == exception.result:
 		return fmt.Errorf("%q has the recorded result; delete it", exception.task)
@@ -92,6 +100,15 @@ func applyException(recordings map[string][]step, exception step) error {
 		steps[i].task, steps[i].result = cmp.Or(replacement, task), exception.result
 		return nil
 	}
+}
+
+// cutOccurrence removes a suffix such as " @2" from a task. Without one, the number is 1.
+func cutOccurrence(task string) (rest string, number int, found bool) {
+	rest, suffix, _ := strings.CutLast(task, " @")
+	if number, err := strconv.Atoi(suffix); err == nil && number > 0 {
+		return rest, number, true
+	}
+	return task, 1, false
 }
 
 func TestExceptions(t *testing.T) {
@@ -102,6 +119,8 @@ func TestExceptions(t *testing.T) {
 		{"unknown task", "# reason\nhome: login c\n    refused", "matches no task"},
 		{"unknown installation", "# reason\nother: login a\n    refused", "matches no task"},
 		{"ambiguous", "# reason\nhome: login b\n    refused", "matches several"},
+		{"one of several", "# reason\nhome: login b @2\n    refused", "ok <nil>"},
+		{"beyond the last", "# reason\nhome: login b @3\n    refused", "matches no task"},
 		{"same result", "# reason\nhome: login a\n    ok", "has the recorded result"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
