@@ -21,7 +21,7 @@ const phrases = {
   tryBridge: 'test the bridge {}', testBridge: 'test an unsaved bridge', testConsumer: 'validate settings for a consumer group', testHistory: 'validate settings for a history',
   sendTestMessage: 'send a test message through the bridge {bridge}', resendRefused: 'resend the dead letters of {}', deleteRefused: 'delete the dead letters of {}',
   replayIntoConsumerGroup: 'replay messages into the consumer group {}', skipFailingMessage: 'skip a message of the consumer group {}',
-  dismissRuleAlarms: 'dismiss the alarms of the rule {}', testNotifications: 'send a test notification',
+  retireSite: 'retire the site {client_id}', dismissRuleAlarms: 'dismiss the alarms of the rule {}', testNotifications: 'send a test notification',
   setUser: 'set the password of {}', setPassword: 'set the password of {}', putDatabaseSettings: 'change the defaults for users', importDatabase: 'import users', exportDatabase: 'export the users',
   convertToDatabase: 'convert the password file to the user database', issueCertificate: 'issue a certificate to {username}', revokeCertificates: 'revoke certificates of {username}',
   readmitCertificate: 'restore a revoked certificate', forgetLostCAs: 'accept the loss of earlier CAs',
