@@ -228,7 +228,7 @@ func TestWebsocketCompresses(t *testing.T) {
 			mustWrite(t, conn, []byte(tt.write))
 			var got []byte
 			for _, rsv := range tt.rsv {
-				f, err := ws.ReadFrame(client)
+				f, err := ws.ReadFrame(client) //nolint:staticcheck // the peer is the code under test
 				if err == nil && rsv != 0 {
 					f.Payload, err = io.ReadAll(flate.NewReader(strings.NewReader(string(f.Payload) + "\x00\x00\xff\xff\x03\x00")))
 				}

@@ -180,7 +180,7 @@ func (v tenantView) historyLine(m *mqtt.HistoryMessage) *historyLine {
 	}
 	return &historyLine{
 		At: m.At.Format(mqtt.HistoryTimeLayout), PublishedAt: publishedAt.UTC().Format(mqtt.HistoryTimeLayout),
-		receivedView: receivedView{MessageView: v.message(pk), Publisher: v.localID(m.Origin)},
+		MessageView: v.message(pk), Publisher: v.localID(m.Origin),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -64,15 +65,16 @@ func (s *slowBench) measureAll(ctx context.Context, out io.Writer) error {
 		running.Go(func() { results[i].rate, results[i].bytes, results[i].err = s.measure(ctx, c) })
 	}
 	running.Wait()
-	text := fmt.Sprintf("%d queued readings of %d bytes on average, %d kbit/s, %s each way\n%-28s %8s %14s %12s\n",
+	var text strings.Builder
+	fmt.Fprintf(&text, "%d queued readings of %d bytes on average, %d kbit/s, %s each way\n%-28s %8s %14s %12s\n",
 		n, payloads/n, slowlink.BytesPerSecond*8/1000, slowlink.Latency, "", "", "bytes/message", "/ Mosquitto")
 	for i, r := range results {
 		if r.err != nil {
 			return fmt.Errorf("case %d, %s: %w", i+1, slowCases[i].name, r.err)
 		}
-		text += fmt.Sprintf("%-28s %6.1f/s %14.1f %12.2f\n", slowCases[i].name, r.rate, r.bytes, r.rate/results[0].rate)
+		fmt.Fprintf(&text, "%-28s %6.1f/s %14.1f %12.2f\n", slowCases[i].name, r.rate, r.bytes, r.rate/results[0].rate)
 	}
-	_, err := io.WriteString(out, text)
+	_, err := io.WriteString(out, text.String())
 	return err
 }
 

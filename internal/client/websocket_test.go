@@ -55,7 +55,7 @@ func TestWebSocketCompression(t *testing.T) {
 					return
 				}
 				defer conn.Close()
-				if f, err := ws.ReadFrame(conn); err == nil {
+				if f, err := ws.ReadFrame(conn); err == nil { //nolint:staticcheck // the peer is the code under test
 					received <- f.Header
 					conn.Write(slices.Concat(tt.frames, ws.CompiledCloseNormalClosure))
 					io.Copy(io.Discard, conn)

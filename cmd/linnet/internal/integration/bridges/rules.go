@@ -178,9 +178,9 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 		Name: r.Name, Filters: r.Filters, Events: r.Events, Watch: r.Watch, Window: r.Window, Every: r.Every, Silence: r.Silence, Logger: log,
 		When: r.When, Value: r.Value, Split: r.Split, Per: r.Per, Sources: sources, SkipMissingFields: followsMessages(r),
 		Queue: queueOf(&r.Queue), Refused: refusedOf(&r.Refused), Observers: r.Observers,
+		State:     rules.StateOptions{MaximumKeys: r.State.MaximumKeys, IdleTimeout: r.State.IdleTimeout},
+		PerTenant: sources.Tenants != nil && (r.Per != "" || len(r.Events) > 0) && slices.ContainsFunc(r.To, staysInTenant),
 	}
-	o.State = rules.StateOptions{MaximumKeys: r.State.MaximumKeys, IdleTimeout: r.State.IdleTimeout}
-	o.PerTenant = sources.Tenants != nil && (r.Per != "" || len(r.Events) > 0) && slices.ContainsFunc(r.To, staysInTenant)
 	rule, err := o.Rule()
 	if err != nil {
 		return o, err

@@ -92,7 +92,7 @@ func (l *List) record(c *mqtt.Client, report *apitypes.SiteReport) (added, liste
 		if l.counts[tenantID] >= limit || len(c.ID()) > maximumName || tenant.Deleted() {
 			return false, false
 		}
-		s = &site{Site: apitypes.Site{ClientID: c.ID()}, TenantID: tenantID}
+		s = &site{ClientID: c.ID(), TenantID: tenantID}
 		l.addLocked(s)
 	}
 	if s.client != c {
