@@ -1,7 +1,9 @@
 package rest
 
 import (
+	"runtime"
 	"testing"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -45,6 +47,14 @@ func TestDeleteClients(t *testing.T) {
 	a := newTestAPI(t)
 	for _, id := range []string{"old1", "old2", "old3", "new"} {
 		a.lasting(id).Close()
+		for end := time.Now().Add(mqtttest.Patience); ; runtime.Gosched() { // a connected session ends only later
+			if info, _ := a.server.Session(id); !info.Connected {
+				break
+			}
+			if time.Now().After(end) {
+				t.Fatalf("%s is still connected", id)
+			}
+		}
 	}
 	mqtttest.Dial(t, a.server, mqtttest.Connect("old-connected"))
 	if status, _ := a.text("DELETE", "/api/v1/clients?limit=5", ""); status != 422 {
