@@ -2,7 +2,7 @@
 
 import { request } from '../api.js';
 import { h } from '../dom.js';
-import { tryDraft } from '../draft.js';
+import { tryDraft } from '../forms/rule.js';
 import { entryEditor, entryPage } from '../editor.js';
 import { to } from '../route.js';
 

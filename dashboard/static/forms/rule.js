@@ -1,9 +1,9 @@
 // Previews a draft rule against live messages.
 
-import { send } from './api.js';
-import { h, put, say } from './dom.js';
-import { count, counted, now, visible } from './format.js';
-import { messageForm, outcomeList, resetsTimer } from './outcome.js';
+import { send } from '../api.js';
+import { h, put, say } from '../dom.js';
+import { count, counted, now, visible } from '../format.js';
+import { messageForm, outcomeList, resetsTimer } from '../outcome.js';
 
 const mostMessages = 30; // up to 16 KiB each, and requests are limited to 1 MiB
 const listenSeconds = 2;
