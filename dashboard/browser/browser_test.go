@@ -170,10 +170,13 @@ func (p *tab) logInAs(name, password string) {
 
 // helpers are what the functions below call in the page: all elements that fit and
 // are visible, one that says a text or has it as its name, and a field by its label.
+// front limits a selector to the topmost dialog, and ready leaves out what a running action has locked.
 const helpers = `
 	const all = (css) => [...document.querySelectorAll(css)].filter((e) => e.checkVisibility());
 	const named = (css, text) => all(css).find((e) => e.innerText?.trim() === text || e.getAttribute('aria-label') === text);
-	const field = (name) => all(` + "`${document.querySelector('dialog') ? 'dialog ' : ''}:is(input, select, textarea)`" + `).find((e) => e.getAttribute('aria-label') === name ||
+	const front = () => (document.querySelector('dialog') ? 'dialog:last-of-type ' : '');
+	const ready = (e) => (e?.closest('[inert], [aria-busy]') ? undefined : e);
+	const field = (name) => all(front() + ':is(input, select, textarea)').find((e) => e.getAttribute('aria-label') === name ||
 		[...e.labels ?? []].some((l) => l.innerText.trim().split('\n')[0] === name));`
 
 // until waits until a JavaScript expression is true, and returns its value.
@@ -224,14 +227,36 @@ func (p *tab) gone(css, text string) {
 // click clicks the button or link with a text.
 func (p *tab) click(text string) {
 	p.t.Helper()
-	p.until("a button or link "+text, fmt.Sprintf(`{ const e = named('dialog button', %[1]s) ?? named('button:enabled, a, summary', %[1]s); e?.click(); return Boolean(e); }`, quote(text)))
+	p.until("a button or link "+text, fmt.Sprintf(`{ const e = ready(named(front() + ':is(button:enabled, a, summary)', %s)); e?.click(); return Boolean(e); }`, quote(text)))
+}
+
+// doubleClick clicks twice with the mouse. Between the clicks, it waits for a JavaScript condition.
+func (p *tab) doubleClick(text, between string) {
+	p.t.Helper()
+	var x, y float64
+	_, err := fmt.Sscan(p.until("the place of "+text, fmt.Sprintf(`{
+		const e = ready(named(front() + 'button', %s));
+		e.scrollIntoView({ block: 'center' });
+		const box = e.getBoundingClientRect();
+		return (box.x + box.width / 2) + ' ' + (box.y + box.height / 2);
+	}`, quote(text))), &x, &y)
+	noError(p.t, err)
+	p.run(chromedp.MouseClickXY(x, y))
+	p.until("the effect of the first click", between)
+	p.run(chromedp.MouseClickXY(x, y, chromedp.ClickCount(2)))
+}
+
+// has waits until the field with a label has a value.
+func (p *tab) has(label, value string) {
+	p.t.Helper()
+	p.until(label+" with the value "+value, fmt.Sprintf(`field(%s)?.value === %s`, quote(label), quote(value)))
 }
 
 // fill writes into the field with a label.
 func (p *tab) fill(label, text string) {
 	p.t.Helper()
 	p.until("a field "+label, fmt.Sprintf(`{
-		const e = field(%s);
+		const e = ready(field(%s));
 		if (e?.type === 'checkbox') e.click();
 		else if (e) { e.value = %s; e.dispatchEvent(new Event('input', {bubbles: true})); e.dispatchEvent(new Event('change', {bubbles: true})); }
 		return Boolean(e);

@@ -32,7 +32,7 @@ func TestSeveralClients(t *testing.T) {
 	p.see(".chosen", "3 selected")
 	p.click("Ban")
 	p.see("dialog", "Ban 3 clients?")
-	p.fill("Duration", "3600")
+	p.fill("Duration", "1h")
 	p.fill("Reason", "they flood")
 	p.readable("a question")
 	p.click("Ban")

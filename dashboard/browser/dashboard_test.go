@@ -423,6 +423,7 @@ func TestClientAway(t *testing.T) {
 	p.open("#/client/truck-12")
 	p.see(".facts", "Disconnected")
 	p.gone(".facts", "since the broker started")
+	p.until("no button that disconnects it", `named('button', 'Delete session') && !named('button', 'Disconnect')`)
 }
 
 // A proxy may put the page at any path.

@@ -114,15 +114,19 @@ func TestFirstDevice(t *testing.T) {
 	p.fill("New password", "PASSWORD")
 	p.click("Add")
 	p.see(".connect", "-P 'PASSWORD'")
-	command := exec.Command("sh", "-c", strings.Replace(p.until("the command", `all('.snippet pre').at(-1).innerText`), "mosquitto_pub", `"$0" pub`, 1), program)
-	command.Dir = dir
-	if out, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v: %s", command.Args, err, out)
+	if out, err := p.example(dir, "PASSWORD", "wrong").CombinedOutput(); err == nil || !strings.Contains(string(out), "Refused") {
+		t.Fatalf("with a wrong password: %v: %s", err, out)
 	}
 	if _, err := client.Dial(t.Context(), client.Options{URL: b.urls[0], ClientID: "anonymous"}); err == nil {
 		t.Fatal("a client without a login has connected")
 	}
-	p.until("one refused connection", `all('.tile').some((e) => /^Refused connections\s+1\s/.test(e.innerText))`)
+	device := p.example(dir)
+	noError(t, device.Start())
+	t.Cleanup(func() { _ = device.Wait() }) // it was killed
+	p.until("two refused connections", `all('.tile').some((e) => /^Refused connections\s+2\s/.test(e.innerText))`)
+	p.open("#/client/pump's")
+	p.see("main .bar", "last message")
+	p.see("button", "Disconnect")
 
 	p.run(chromedp.EmulateViewport(390, 800))
 	p.gone("nav", "Topics")

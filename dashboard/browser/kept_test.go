@@ -25,7 +25,7 @@ func TestKeptAndDelayedMessages(t *testing.T) {
 	publish("room", `{"wind":3,"humidity":41,"temp":21}`)
 	publish("room", `{"wind":4,"humidity":42,"temp":22}`)
 	p.see(".detail", "Live values: temp")
-	p.gone(".detail", "Jan 2001") // messages have the broker's time
+	p.gone(".detail", "2001-01") // messages have the broker's time
 	p.fill("Field", "humidity")
 	p.see(".detail", "Live values: humidity")
 	p.see(".column > .chart .reading", "42")

@@ -117,7 +117,7 @@ func TestWriteRule(t *testing.T) {
 	b.api("PATCH", "config/rules/warm", `{"text":`+quote(strings.Replace(text, "20", "21", 1))+`}`, nil)
 	p.click("Save")
 	p.see("[role=alert]", "payload > 21")
-	p.click("Save")
+	p.click("Save anyway")
 	p.see(".rule", "payload > 22")
 	p.click("Edit: warm")
 	p.click("Delete")

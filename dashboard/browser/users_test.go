@@ -115,7 +115,7 @@ func TestUsersReadOnly(t *testing.T) {
 	p.testAccess("news", "read-only")
 
 	p.fill("New password", "second password")
-	p.until("a draft without the password", `sessionStorage.length === 1 && !JSON.stringify(sessionStorage).includes('second')`)
+	p.until("no stored password", `!JSON.stringify([sessionStorage, localStorage]).includes('second')`)
 	p.save()
 	connect("first password", false)
 	p.click("Users")
@@ -129,10 +129,10 @@ func TestUsersReadOnly(t *testing.T) {
 
 	p.call(emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: "Asia/Kolkata"})
 	p.click("ann")
-	p.fill("Expires (local time)", "2020-01-02T05:30")
+	p.fill("Expires (local time)", "2020-01-02 05:30")
 	p.save()
 	b.expectStored("users/ann", "expires", "2020-01-02T00:00:00Z")
-	p.until("the same local time", `field('Expires (local time)').value === '2020-01-02T05:30'`)
+	p.until("the same local time", `field('Expires (local time)').value === '2020-01-02 05:30:00'`)
 	p.testAccess("news", "expired")
 	connect("second password", false)
 	p.fill("Expires (local time)", "")

@@ -65,7 +65,7 @@ export async function getClient(id, signal) {
 
 /**
  * Reads an event stream until the signal aborts. The "cut" handler receives the reason
- * when the broker closes or refuses the stream.
+ * when the stream ends otherwise.
  * @template {string} P
  * @param {API.Path<'GET', P>} path
  * @param {API.Query<'GET', P>} query
@@ -84,22 +84,34 @@ export function listen(path, query, handlers, signal) {
     });
   }
   source.onerror = () => {
-    if (source.readyState === EventSource.CLOSED) handlers['cut']?.({ reason: 'the broker refused the stream' });
+    const reason = source.readyState === EventSource.CLOSED ? 'the broker refused the stream' : 'the connection was lost';
+    close(); // the browser would reconnect, and hide the gap
+    handlers['cut']?.({ reason });
   };
 }
 
+/** The time before a live view reconnects, in milliseconds. */
+export const reconnectDelay = 2000;
+
 /**
- * Like listen, but only while the page is visible: browsers allow few
+ * Like listen, but reconnects after a cut. A hidden page is cut too, until it is visible again: browsers allow few
  * connections per host, and tabs share them.
  * @type {typeof listen}
  */
-export function listenWhileVisible(path, query, handlers, signal) {
-  let visible = new AbortController();
-  const begin = () => {
-    visible.abort();
-    visible = new AbortController();
-    if (!document.hidden) listen(path, query, handlers, AbortSignal.any([visible.signal, signal]));
+export function follow(path, query, handlers, signal) {
+  let stream = new AbortController();
+  let timer = 0;
+  const cut = (/** @type {{reason: string}} */ why) => {
+    handlers['cut']?.(why);
+    timer = setTimeout(begin, reconnectDelay);
   };
+  function begin() {
+    clearTimeout(timer);
+    stream.abort();
+    stream = new AbortController();
+    if (document.hidden) handlers['cut']?.({ reason: 'the page was hidden' });
+    else listen(path, query, { ...handlers, cut }, AbortSignal.any([stream.signal, signal]));
+  }
   document.addEventListener('visibilitychange', begin, { signal });
   begin();
 }

@@ -1,7 +1,7 @@
 // The records of the audit log, as sentences.
 
 import { h } from './dom.js';
-import { visible } from './format.js';
+import { localTimes, visible } from './format.js';
 import { to } from './route.js';
 
 /** The operations whose ID is add, change, delete or the like, followed by one of these. @type {Record<string, string>} */
@@ -86,6 +86,6 @@ export function describeChange(c) {
   const rest = Object.entries(details).filter(([name, value]) => !(name === 'change' ? verbsOfChanges[value] : name === (key || 'name') && value === subject));
   return [
     h('b', {}, visible(c.who)), ` ${before}`, subject && h('b', {}, shown(key, subject)), after, failed && h('span', { class: 'bad' }, ` (failed, ${c.status})`),
-    ...rest.sort(([a], [b]) => rank(a) - rank(b)).map(([name, value]) => h('small', { class: 'detail-line' }, `${visible(name)}: `, shown(name, name === 'client_id' ? value : value.replace(/\s+/g, ' ')))),
+    ...rest.sort(([a], [b]) => rank(a) - rank(b)).map(([name, value]) => h('small', { class: 'detail-line' }, `${visible(name)}: `, shown(name, name === 'client_id' ? value : localTimes(value.replace(/\s+/g, ' '))))),
   ];
 }

@@ -1,23 +1,27 @@
 // The dialog for a ban's duration and reason.
 
-import { ask } from './dialog.js';
+import { askAndSave } from './dialog.js';
 import { h } from './dom.js';
-import { now } from './format.js';
+import { TimeField } from './time.js';
 
-/** @type {[seconds: number, text: string][]} */
-const lengths = [[600, '10 minutes'], [3600, '1 hour'], [86400, '1 day'], [7 * 86400, '1 week'], [30 * 86400, '30 days'], [0, 'Permanent']];
+const lengths = { '10m': '10 minutes', '1h': '1 hour', '1d': '1 day', '7d': '1 week', '30d': '30 days', '': 'Permanent', custom: 'Custom…' };
 
 /**
- * Shows the dialog, and resolves to the ban's reason and end time, or to undefined if it is canceled.
+ * Shows the dialog until the ban is added or canceled.
  * @param {string} title
- * @param {...import('./dom.js').Child} above
- * @returns {Promise<{reason: string, until?: string} | undefined>}
+ * @param {HTMLElement[]} above
+ * @param {(how: {reason: string, until: string | undefined}) => Promise<string | void>} ban returns the success message
  */
-export async function askBan(title, ...above) {
-  const length = h('select', {}, lengths.map(([value, text]) => h('option', { value }, text)));
-  length.value = '86400';
+export function askBan(title, above, ban) {
+  const length = h('select', { onchange: update }, Object.entries(lengths).map(([value, text]) => h('option', { value, selected: value === '1d' }, text)));
+  const end = new TimeField({}, 'future');
+  const custom = h('label', {}, 'Ends', end.input, h('small', {}, 'A duration such as 90m, or a local time.'));
+  function update() {
+    end.input.required = length.value === 'custom';
+    custom.hidden = !end.input.required;
+    end.value = custom.hidden ? length.value : '';
+  }
+  update();
   const reason = h('input', { maxlength: 1000, placeholder: 'Optional note for other operators' });
-  if (!await ask(title, h('div', { class: 'stack' }, ...above, h('label', {}, 'Duration', length), h('label', {}, 'Reason', reason)), 'Ban')) return undefined;
-  const seconds = Number(length.value);
-  return seconds ? { reason: reason.value, until: new Date(now() + 1000 * seconds).toISOString() } : { reason: reason.value };
+  return askAndSave(title, [...above, h('label', {}, 'Duration', length), custom, h('label', {}, 'Reason', reason)], () => ban({ reason: reason.value, until: end.value || undefined }), 'Ban', 'danger');
 }

@@ -29,6 +29,12 @@ export function offerFields(select, fields, chosen) {
   if (select.value !== chosen) select.value = chosen;
 }
 
+/**
+ * The field to plot unless the user selects one: the first that is not a time or a sequence number.
+ * @param {string[]} fields
+ */
+export const defaultField = (fields) => fields.find((f) => !/(^|[._])(at|ts|time|timestamp|date|epoch|millis|seq|id)(_?[mun]?s)?$/i.test(f.replace(/([a-z])([A-Z])/g, '$1_$2'))) ?? fields[0] ?? '';
+
 /** @template {{at: string, seconds?: number}} [P=API.Point] */
 export class Chart {
   /**
@@ -186,7 +192,7 @@ function withoutGaps(points, line) {
       continue;
     }
     const at = Date.parse(p.at);
-    if (runs.length === 0 || at - 1000 * (p.seconds ?? Infinity) > end + 2000) runs.push([]); // a sample may be a little late
+    if (end === 0 || at - 1000 * (p.seconds ?? Infinity) > end + 2000) runs.push([]); // a sample may be a little late
     runs.at(-1)?.push(p);
     end = at;
   }

@@ -1,11 +1,12 @@
-// The editor for one rule, bridge or history.
+// The editor for one rule, bridge, history or consumer group.
 
-import { APIError, get, send } from './api.js';
+import { get, send } from './api.js';
 import { ask, notice } from './dialog.js';
 import { h, put, say } from './dom.js';
+import { Draft } from './draft.js';
 import { visible } from './format.js';
 import { codeEditor } from './forms/code.js';
-import { entryError, markInvalid } from './forms/fields.js';
+import { markInvalid } from './forms/fields.js';
 import { entryForm, formEditor } from './forms/form.js';
 import { to } from './route.js';
 
@@ -18,12 +19,13 @@ import { to } from './route.js';
  * @property {string} key in the file
  * @property {'rules' | 'bridges' | 'histories' | 'consumers'} page the name of its page, and of its route under config/
  * @property {string} title of that page
+ * @property {(name: string) => string} [selected] the URL of that page with an entry selected
  * @property {string} deletion what happens to the messages of a deleted entry
  */
 
 /**
  * @param {List} list
- * @param {AbortSignal} signal
+ * @param {AbortSignal} [signal]
  * @returns {Promise<API.ConfigEntries>}
  */
 async function read(list, signal) {
@@ -62,6 +64,16 @@ function toPaste(key, text) {
 }
 
 /**
+ * Whether two versions of an entry differ in more than a rule's switch.
+ * @param {Entry} a
+ * @param {Entry} b
+ */
+function differ(a, b) {
+  const text = (/** @type {Entry} */ e) => e.text.replace(/\benabled: (?:true|false),?\s*/, '');
+  return a.enabled === undefined ? a.etag !== b.etag : text(a) !== text(b); // the text of a bridge hides its secrets
+}
+
+/**
  * @param {object} options
  * @param {List} options.list
  * @param {API.ConfigEntries} options.file
@@ -75,38 +87,28 @@ function toPaste(key, text) {
 export function entryEditor({ list, file, written, example, signal, changed, layout, concerns }) {
   const noun = list.noun.toLowerCase();
   const path = written ? /** @type {const} */ (`config/${list.page}/${encodeURIComponent(written.name)}`) : /** @type {const} */ (`config/${list.page}`);
-  const place = `draft ${location.pathname}${path}${written ? '' : location.hash}`; // the draft survives navigation and an expired login
-  /** @type {{text: string, etag: string}} */
-  const draft = JSON.parse(sessionStorage.getItem(place) ?? 'null') ?? { text: written?.text ?? example, etag: written?.etag ?? '' };
-  const keep = () => list.key !== 'bridges' && sessionStorage.setItem(place, JSON.stringify(draft)); // a bridge may contain passwords
-  const paste = h('pre', { tabindex: '0' }, toPaste(list.key, draft.text));
+  /** @type {Draft<{base: Entry | undefined, input: import('./forms/form.js').Snapshot}>} */
+  const draft = new Draft(written ? `the ${noun} ${visible(written.name)}` : `a new ${noun}`, location.hash, signal);
+  const { base, input: initial } = draft.value ?? { base: written, input: { text: written?.text ?? example } };
+  const paste = h('pre', { tabindex: '0' }, toPaste(list.key, initial.text));
   /** Converts the edits in a form to YAML, and returns it. */
   async function current() {
     await input.flush();
-    draft.text = input.text();
-    if (!left) keep();
-    say(paste, toPaste(list.key, draft.text));
-    return draft.text || ' ';
+    say(paste, toPaste(list.key, input.text()));
+    return input.text() || ' ';
   }
-  let left = false;
-  let touched = draft.text !== (written?.text ?? example);
-  const edited = () => {
-    touched = true;
-    put(wrong);
+  function edited() {
+    draft.keep({ base, input: input.snapshot() });
     current().catch(() => {}); // saving tries again, and reports the error
     changed();
-  };
+  }
   const label = `${list.noun} YAML`;
-  const input = layout ? formEditor(label, draft.text, edited, entryForm(list.key, layout)) : codeEditor(label, draft.text, edited);
-  const wrong = h('div', { role: 'alert' });
-  const buttons = h('fieldset', { class: 'actions' });
+  const input = layout ? formEditor(label, initial, edited, entryForm(list.key, layout)) : codeEditor(label, initial, edited);
 
-  /** @param {string} [done] the success message */
-  function leave(done) {
-    left = true;
-    sessionStorage.removeItem(place);
-    if (done) notice(done);
-    if (!signal.aborted) location.hash = to([list.page]);
+  /** @param {string} [name] of the entry to select */
+  function leave(name) {
+    draft.drop();
+    if (!signal.aborted) location.hash = (name && list.selected?.(name)) || to([list.page]);
   }
 
   /** Asks before saving if the broker or the page warns about the effects. */
@@ -116,61 +118,61 @@ export function entryEditor({ list, file, written, example, signal, changed, lay
     return warnings.length === 0 || ask(`Save this ${noun}?`, warnings.map((w) => h('p', {}, w)), 'Save anyway');
   }
 
-  /** @param {'POST' | 'PATCH' | 'DELETE'} method @param {object} [more] */
-  async function change(method, more) {
-    buttons.disabled = true;
-    try {
-      if (method !== 'DELETE' && !await confirmed()) return;
-      const body = method === 'DELETE' ? undefined : { text: await current(), ...more };
-      /** @type {Entry | undefined} */
-      const saved = await send(method, path, { body, headers: written ? { 'If-Match': draft.etag } : {} });
-      const state = saved?.enabled === undefined ? '' : ` and ${saved.enabled ? 'enabled' : 'disabled'}`;
-      leave(saved ? `${list.noun} ${saved.name} is saved${state}.` : `${list.noun} deleted.`);
-      if (saved?.discarded_secrets) notice(`The target has changed, so these secrets were discarded: ${saved.discarded_secrets.join(', ')}. Edit the ${noun} to enter them again.`, 'bad');
-    } catch (err) {
-      put(wrong, entryError(err, input.element));
-      markInvalid(input.element, err);
-      if (err instanceof APIError && err.status === 412) await showTheirs().catch(() => {}); // the original error stays visible
-    } finally {
-      buttons.disabled = false;
-    }
+  /**
+   * Saves or deletes the entry, unless someone else has changed it.
+   * @param {'POST' | 'PATCH' | 'DELETE'} method
+   * @param {object} more other fields of the request
+   * @param {Entry | undefined} seen the version that the user knows
+   * @returns {Promise<string | void>}
+   */
+  async function change(method, more, seen) {
+    /** @type {Entry | undefined} */
+    const theirs = seen && (await read(list)).entries.find((e) => e.name === seen.name);
+    if (seen && theirs && differ(seen, theirs)) return draft.conflict(theirs.text, () => change(method, more, theirs), method === 'DELETE' ? 'Delete anyway' : undefined);
+    const switched = theirs && theirs.enabled !== base?.enabled && { enabled: theirs.enabled };
+    const body = method === 'DELETE' ? undefined : { text: await current(), ...switched, ...more };
+    /** @type {Entry | undefined} */
+    const saved = await send(method, path, { body, headers: seen ? { 'If-Match': (theirs ?? seen).etag } : {} });
+    leave(saved?.name);
+    if (saved?.discarded_secrets) notice(`The target has changed, so these secrets were discarded: ${saved.discarded_secrets.join(', ')}. Edit the ${noun} to enter them again.`, 'bad');
+    const state = saved?.enabled === undefined ? '' : ` and ${saved.enabled ? 'enabled' : 'disabled'}`;
+    return saved ? `${list.noun} ${saved.name} is saved${state}.` : `${list.noun} deleted.`;
   }
 
-  async function showTheirs() {
-    const theirs = (await read(list, signal)).entries.find((e) => e.name === written?.name);
-    if (!theirs) return;
-    draft.etag = theirs.etag;
-    keep();
-    put(wrong, h('p', { class: 'bad' }, `Not saved: someone else changed this ${noun} after you opened it. Copy what you need from their version below. Saving again will overwrite it.`), h('pre', {}, theirs.text));
-  }
-
+  /** @param {object} more */
+  const save = async (more) => (await confirmed() ? change(written ? 'PATCH' : 'POST', more, base) : undefined);
   const remove = async () => {
-    if (await ask(`Delete this ${noun}?`, `The ${noun} will be removed from the configuration, and ${list.deletion}.`, 'Delete')) change('DELETE');
+    if (await ask(`Delete this ${noun}?`, `The ${noun} will be removed from the configuration, and ${list.deletion}.`, 'Delete')) await draft.submit(() => change('DELETE', {}, base));
   };
   return {
     text: input.text,
     current,
+    /** Whether the editor has opened with unsaved changes. */
+    restored: Boolean(draft.value),
     /** @param {unknown} [err] */
     mark: (err) => markInvalid(input.element, err),
     /** Replaces the text with a template, unless the user wants to keep their edits. @param {string} next */
     async replace(next) {
-      if (touched && !await ask('Replace your changes?', `What you have entered for this ${noun} will be lost.`, 'Replace')) return false;
+      if (draft.value && !await ask('Replace your changes?', `What you have entered for this ${noun} will be lost.`, 'Replace')) return false;
       input.set(next);
       edited();
-      touched = false;
+      draft.drop();
       return true;
     },
-    /** @param {object} [more] other fields of the request */
-    save: (more) => change(written ? 'PATCH' : 'POST', more),
-    /** @param {Partial<Record<'above' | 'below' | 'save' | 'hint', import('./dom.js').Child>>} parts */
-    card({ above, below, save, hint }) {
-      put(buttons, !file.read_only && save, h('button', { type: 'button', onclick: () => leave() }, 'Discard'),
-        !file.read_only && written && h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete'));
+    /**
+     * @param {Partial<Record<'above' | 'below' | 'hint', import('./dom.js').Child>>} parts
+     * @param {[label: string, more: object][]} [ways] to save, with other fields of the request; Enter uses the first
+     */
+    card({ above, below, hint }, ways = [['Save', {}]]) {
+      const buttons = ways.map(([text, more], i) => h('button', i === 0 ? { class: 'main' } : { type: 'button', onclick: () => draft.submit(() => save(more)) }, text));
+      const saveFirst = () => save(ways[0]?.[1] ?? {});
+      if (base && written && differ(base, written)) draft.conflict(written.text, () => change('PATCH', ways[0]?.[1] ?? {}, written));
       return h('section', { class: 'card', 'aria-label': 'Editor' },
         file.read_only ? h('p', { class: 'warn' }, `You can test a ${noun} here, but not save it: ${file.read_only}.`)
           : h('p', { class: 'quiet' }, `Nothing changes until you save the ${noun}.`, written?.source && ` Source: ${written.source}.`),
         !!written?.restricted && h('p', { class: 'warn' }, `This ${noun} cannot be saved or tested here as it is: ${written.restricted}.`),
-        above, input.element, below, h('div', { class: Boolean(layout) && 'pinned' }, wrong, buttons),
+        draft.form(saveFirst, [above, input.element, below], [!file.read_only && buttons, h('button', { type: 'button', onclick: () => leave(written?.name) }, 'Discard'),
+          !file.read_only && written && h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete')]),
         !!(file.read_only || written?.restricted) && h('div', { class: 'paste' }, h('h2', {}, 'YAML to paste'),
           h('p', { class: 'quiet' }, `${written ? 'Replace the entry in' : 'Add this entry to'} the ${list.key} list of the configuration file, and run linnet reload.`,
             !!written?.text.includes('***') && ' Keep your own values in place of ***.'), paste),

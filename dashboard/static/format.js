@@ -6,9 +6,6 @@ export { now };
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
-const clock = new Intl.DateTimeFormat('en-GB', { hour: '2-digit', minute: '2-digit', second: '2-digit' });
-const minute = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short', hour: '2-digit', minute: '2-digit' });
-const day = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'medium' });
 
 /** @param {number} n */
 export const count = (n) => (Math.abs(n) < 1_000_000 ? whole.format(n) : short.format(n));
@@ -70,19 +67,32 @@ export function ago(time) {
   return seconds < 1 ? 'now' : `${duration(Math.floor(seconds))} ago`;
 }
 
-/** @param {string | undefined} time */
-export const date = (time) => (time ? day.format(new Date(time)) : '');
+/**
+ * A local date and time, in the form that every time field and command accepts: 2027-01-04 22:00:05.
+ * @param {string | number | undefined} time
+ */
+export function date(time) {
+  if (!time) return '';
+  const at = new Date(time);
+  return `${[at.getFullYear(), at.getMonth() + 1, at.getDate()].map((n) => String(n).padStart(2, '0')).join('-')} ${timeOfDay(time)}`;
+}
+
+/**
+ * Converts the timestamps in a text from the broker to local time. One that is part of a name stays as it is.
+ * @param {string} text
+ */
+export const localTimes = (text) => text.replace(/(?<=^|[ (])\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)(?=$|[ ,;)]|[.:](?: |$))/g,
+  (time) => (Number.isNaN(Date.parse(time)) ? time : date(time)));
 
 /** @param {string | number} time */
-export const timeOfDay = (time) => clock.format(new Date(time));
+export const timeOfDay = (time) => new Date(time).toTimeString().slice(0, 8);
 
 /**
  * The time of day for today; otherwise the date, hour and minute.
  * @param {string | number} time
  */
 export function moment(time) {
-  const at = new Date(time);
-  return (at.toDateString() === new Date(now()).toDateString() ? clock : minute).format(at);
+  return new Date(time).toDateString() === new Date(now()).toDateString() ? timeOfDay(time) : date(time).slice(0, -3);
 }
 
 // Characters that are invisible or affect adjacent text: control characters and
@@ -106,7 +116,7 @@ export function visible(name) {
  * An alarm's text, preceded by its subject unless the text names it.
  * @param {API.Alarm} alarm
  */
-export const alarmText = ({ name, subject, text }) => visible(subject && name !== 'messages_lost' && !text.includes(subject) ? `${subject}: ${text}` : text);
+export const alarmText = ({ name, subject, text }) => visible(localTimes(subject && name !== 'messages_lost' && !text.includes(subject) ? `${subject}: ${text}` : text));
 
 /**
  * Truncates a string.
@@ -120,6 +130,13 @@ export const cut = (text, most) => (text.length <= most ? text : `${text.slice(0
  * @param {unknown} err
  */
 export const formError = (err) => (err instanceof Error ? err.message : String(err)).replace(/(?:the [a-z ]+|stored change \S+?):\d+:\d+: /g, '').replace(/\b(?:bridges|history|consumers|listeners)\[\d+\]\./g, '');
+
+/**
+ * The name of a downloaded file, without its extension. It ends with the current time.
+ * @param {string} kind
+ * @param {string} subject
+ */
+export const fileName = (kind, subject) => `${kind}-${subject.slice(0, 60)}-${date(now())}`.replace(/[^\p{L}\p{N}_]+/gu, '-');
 
 /** @param {string} text */
 export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);

@@ -1,10 +1,10 @@
 // A topic's message history: its last messages, a chart of a numeric value, export and deletion.
 
 import { every, get, send } from './api.js';
-import { Chart, offerFields } from './chart.js';
+import { Chart, defaultField, offerFields } from './chart.js';
 import { ask, attempt } from './dialog.js';
 import { h, put } from './dom.js';
-import { counted, reading, visible } from './format.js';
+import { counted, fileName, reading, visible } from './format.js';
 import { messageItems, previousOf } from './messages.js';
 import { tenancy } from './tenants/tenancy.js';
 
@@ -21,14 +21,16 @@ const periods = [['1h', 'Last hour'], ['1d', 'Last day'], ['7d', 'Last week'], [
  * @param {boolean} admin
  * @param {(m: Message, previous: Message | undefined) => void} choose called for a message that the user clicks
  * @param {(m: Message, previous: Message | undefined) => void} onLatest called with the last message
+ * @param {string} plotted the field that the user has selected, or ""
  * @param {(field: string) => void} onField called when the user selects a field
  */
-export function keptOf(topic, signal, admin, choose, onLatest, onField) {
+export function keptOf(topic, signal, admin, choose, onLatest, plotted, onField) {
   const period = h('select', { 'aria-label': 'Period', onchange: () => refresh() }, periods.map(([value, name]) => h('option', { value }, name)));
   const field = h('select', { 'aria-label': 'Field', onchange: () => refresh() });
   field.addEventListener('change', () => onField(field.value));
+  offerFields(field, [], plotted);
   const state = h('p', { class: 'quiet' });
-  const download = h('a', { class: 'button', download: 'history.csv' }, 'Download CSV');
+  const download = h('a', { class: 'button' }, 'Download CSV');
   const list = h('ol', { class: 'history', 'aria-label': 'Last messages in the history' });
   let listedTimes = '';
   /** @type {Chart<API.CurvePoint>} */
@@ -46,6 +48,7 @@ export function keptOf(topic, signal, admin, choose, onLatest, onField) {
       admin && h('div', { class: 'actions end' }, h('button', { type: 'button', class: 'plain', onclick: remove }, 'Delete history'))),
     chart.element);
 
+  /** @type {() => void} */
   const refresh = every(10_000, signal, async () => {
     if (element.hidden && !tenancy.own && (await get('histories', {}, signal)).histories.length === 0) return;
     const asked = { topic, from: period.value, field: field.value };
@@ -53,9 +56,11 @@ export function keptOf(topic, signal, admin, choose, onLatest, onField) {
     if (asked.from !== period.value || asked.field !== field.value) return;
     if (element.hidden && curve.messages === 0 && (await get('history/curve', { topic, to: '1h', points: 2 }, signal)).messages === 0) return;
     element.hidden = false;
-    offerFields(field, curve.fields, curve.field);
+    offerFields(field, curve.fields, asked.field || defaultField([curve.field, ...curve.fields]));
+    if (field.value !== curve.field) return refresh();
     chart.nameField(curve.field);
     state.textContent = `${counted(curve.messages, 'message')} in this period${curve.messages > 0 && curve.points.length === 0 ? ', with no numeric values to plot' : ''}.`;
+    download.download = `${fileName('history', topic)}.csv`;
     download.href = `api/v1/history?${new URLSearchParams({ filter: topic, from: period.value, format: 'csv' })}`;
     chart.element.hidden = curve.points.length === 0;
     chart.update(curve.points);

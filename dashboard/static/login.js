@@ -10,13 +10,14 @@ const retryDelay = 2000;
 /**
  * Resolves to the logged-in user, showing the login form if necessary.
  * @param {() => void} [meanwhile] called once the form is displayed
+ * @param {string} [note] why it is displayed
  * @returns {Promise<Who>}
  */
-export async function askLogin(meanwhile) {
+export async function askLogin(meanwhile, note = '') {
   for (;;) {
     try {
       const { value, headers } = await request('GET', 'login', { tagged: true });
-      return value ?? form(headers, meanwhile);
+      return value ?? form(headers, note, meanwhile);
     } catch (err) {
       if (!(err instanceof APIError)) throw err;
     }
@@ -27,28 +28,26 @@ export async function askLogin(meanwhile) {
 
 /**
  * @param {Headers} headers of the response that reported that nobody is logged in
+ * @param {string} note
  * @param {() => void} [meanwhile]
  * @returns {Promise<Who>}
  */
-function form(headers, meanwhile) {
+function form(headers, note, meanwhile) {
   const username = h('input', { name: 'username', autocomplete: 'username', value: 'admin', required: true, autocapitalize: 'none', spellcheck: 'false' });
   const password = h('input', { name: 'password', type: 'password', autocomplete: 'current-password', required: true });
-  const wrong = h('p', { class: 'bad', role: 'alert' }, headers.get('Linnet-Login-Refused') ?? '');
+  const wrong = h('p', { class: 'bad', role: 'alert' }, headers.get('Linnet-Login-Refused') ?? note);
   // The page's URL tells the broker the proxy's path prefix, and where to return to.
   const redirect = () => location.assign(`login/oidc?${new URLSearchParams({ page: location.href })}`);
   const singleSignOn = headers.get('Linnet-Login') === 'oidc' && h('button', { type: 'button', class: 'main', onclick: redirect }, 'Log in with single sign-on');
   const button = h('button', { class: singleSignOn ? '' : 'main' }, 'Log in');
   return new Promise((resolve) => {
-    const submit = async (/** @type {Event} */ event) => {
-      event.preventDefault();
-      button.disabled = true;
+    const submit = async () => {
       try {
         resolve(await request('POST', 'login', { body: { username: username.value, password: password.value } }));
       } catch (err) {
         wrong.textContent = err instanceof Error ? err.message : String(err);
         password.select();
       }
-      button.disabled = false;
     };
     document.title = 'Log in · Linnet';
     put(document.body, h('main', { class: 'login' },

@@ -2,7 +2,8 @@
 
 import { connection, get, request } from './api.js';
 import { h, put, say } from './dom.js';
-import { attempt } from './dialog.js';
+import { ask, attempt } from './dialog.js';
+import { dropDrafts, otherDrafts, unsaved } from './draft.js';
 import { here, to } from './route.js';
 import { askLogin } from './login.js';
 import { overview } from './pages/overview.js';
@@ -45,6 +46,7 @@ import { managesTenants, setOwnTenant } from './tenants/tenancy.js';
  * @property {URLSearchParams} query
  * @property {AbortSignal} signal
  * @property {(scope: Scope) => boolean} may
+ * @property {() => void} updateMenu adds the pages that now have something to show
  */
 
 /** @typedef {'inspect' | 'read' | 'publish' | 'admin'} Scope */
@@ -137,9 +139,11 @@ function setTheme(n) {
 function frame() {
   setTheme(Number(localStorage.getItem('theme') ?? 0));
   const logOut = () => attempt(async () => {
+    if (unsaved().length > 0 && !await ask('Log out?', `Your unsaved changes to ${unsaved().join(', ')} will be lost.`, 'Discard and log out')) return;
     await request('DELETE', 'login').catch((err) => {
       if (err.status !== 503) throw err; // 503: the logout was not stored, but the cookie is deleted
     });
+    dropDrafts();
     location.reload();
   });
   put(document.body,
@@ -149,7 +153,7 @@ function frame() {
       menu,
       h('nav', { 'aria-label': 'Pages', onclick: () => showMenu(false) }, groups),
       h('div', { class: 'account' }, help, themeButton, person, !who.proxy && h('button', { type: 'button', class: 'plain', onclick: logOut }, 'Log out'))),
-    h('div', { class: 'content' }, trouble, tabs, main));
+    h('div', { class: 'content' }, trouble, otherDrafts, tabs, main));
 }
 
 /** @param {Event} event */
@@ -161,17 +165,20 @@ function skip(event) {
 /** @type {ScrollIntoViewOptions} */
 const centered = { block: 'nearest', inline: 'center' };
 
-/** Hides the navigation links of pages that have nothing to show. */
-function choosePages() {
+/** @param {string} scope */
+const may = (scope) => who.scopes.includes(scope);
+
+/** Shows the hidden navigation links whose pages have something to show. */
+function updateMenu() {
   for (const link of links) {
-    const useful = pages[link.dataset['page'] ?? '']?.useful;
-    link.hidden = !offered(link.dataset['page'] ?? '');
-    if (!useful || link.hidden) continue;
-    link.hidden = true;
-    useful().then((is) => {
+    const name = link.dataset['page'] ?? '';
+    const { useful, needs = ['read', 'inspect'] } = pages[name] ?? {};
+    if (!link.hidden || !offered(name)) continue;
+    link.hidden = Boolean(useful);
+    if (needs.some(may)) useful?.().then((is) => {
       link.hidden = !is;
       if (link.hasAttribute('aria-current')) link.scrollIntoView(centered);
-    }, () => {}); // without permission, the link stays hidden
+    }, () => {}); // the next page asks again
   }
 }
 
@@ -190,6 +197,7 @@ function open() {
     return;
   }
   document.title = `${page.title} · Linnet`;
+  updateMenu();
   for (const link of links) {
     if (link.dataset['page'] === (page.below ?? name)) {
       link.setAttribute('aria-current', 'page');
@@ -201,12 +209,11 @@ function open() {
   help.href = `docs/${page.help ?? 'dashboard.html'}`;
   put(main);
   main.dataset['page'] = name;
-  const may = (/** @type {string} */ scope) => who.scopes.includes(scope);
   const related = Object.entries(pages).filter(([other, p]) => p.tab && (p.below ?? other) === (page.below ?? name) && (p.needs?.some(may) ?? true));
   tabs.hidden = related.length === 0;
   put(tabs, related.map(([other, p]) => h('a', { href: to([other]), 'aria-current': other === name && 'true' }, p.tab)));
   const needs = page.needs ?? ['read', 'inspect'];
-  if (needs.some(may)) page.open({ root: main, rest, query, signal: current.signal, may });
+  if (needs.some(may)) page.open({ root: main, rest, query, signal: current.signal, may, updateMenu });
   else put(main, h('h1', {}, page.title), h('p', {}, `This page requires the ${needs.join(' or ')} scope, which your login does not have. `, may('publish') && h('a', { href: to(['try']) }, 'Publish a message')));
   scrollTo(0, 0);
 }
@@ -220,7 +227,7 @@ export function enter(login) {
   setOwnTenant(who.tenant ?? '');
   frame();
   person.textContent = who.name;
-  choosePages();
+  for (const link of links) link.hidden = true;
   open();
 }
 
@@ -230,7 +237,9 @@ connection.addEventListener('up', () => { trouble.hidden = true; });
 connection.addEventListener('logged-out', async () => {
   if (current.signal.aborted) return;
   current.abort();
-  enter(await askLogin());
+  const lost = unsaved().join(', ');
+  dropDrafts();
+  enter(await askLogin(undefined, `Your login has ended.${lost && ` Your unsaved changes to ${lost} were discarded.`}`));
 });
 addEventListener('keydown', (event) => {
   const typing = event.target instanceof Element && event.target.closest('input, textarea, select, dialog');

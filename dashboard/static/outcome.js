@@ -92,8 +92,7 @@ export function messageForm(action, ask) {
     retain: input({ type: 'checkbox' }),
   };
   const answer = h('div', { role: 'status' });
-  async function submit(/** @type {Event} */ event) {
-    event.preventDefault();
+  async function submit() {
     try {
       put(answer, await ask({
         ...rest, topic: fields.topic.value, payload: fields.payload.value, client_id: fields.client.value, username: fields.username.value,

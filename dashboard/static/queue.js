@@ -60,8 +60,7 @@ function purgeForm(id, refresh) {
   const input = h('input', { 'aria-label': 'Topics to purge', placeholder: 'All topics' });
   const withSent = h('input', { type: 'checkbox' });
   const everywhere = h('input', { type: 'checkbox', onchange: () => { input.required = everywhere.checked; } });
-  const purge = async (/** @type {Event} */ event) => {
-    event.preventDefault();
+  const purge = async () => {
     const filter = input.value;
     const kind = withSent.checked ? 'unacknowledged' : 'unsent';
     const which = filter ? `its ${kind} messages for ${visible(filter)}` : `all of its ${kind} messages`;

@@ -35,6 +35,9 @@ export function to(path, query = {}) {
 /** @param {string} clientID */
 export const toClient = (clientID) => to(['client', clientID]);
 
+/** Opens the current page again. */
+export const reopen = () => dispatchEvent(new Event('hashchange'));
+
 /**
  * Changes the URL's query without adding a browser history entry and
  * without reopening the page.

@@ -86,8 +86,8 @@ export function several(signal, changed) {
   }
 
   async function ban() {
-    const how = await askBan(`Ban ${them()}?`, among());
-    if (how) await each('banned', (id) => send('POST', 'bans', { body: { client_id: id, ...how } }));
+    let how = {};
+    if (await askBan(`Ban ${them()}?`, [among()], async (entered) => { how = entered; })) await each('banned', (id) => send('POST', 'bans', { body: { client_id: id, ...how } }));
   }
 
   /**

@@ -1,15 +1,15 @@
 // The detail view of a topic or filter: its live messages and its
 // subscribers.
 
-import { every, get, getSubscriptions, listenWhileVisible, send } from './api.js';
-import { Chart, offerFields } from './chart.js';
+import { every, follow, get, getSubscriptions, send } from './api.js';
+import { Chart, defaultField, offerFields } from './chart.js';
 import { ask, attempt } from './dialog.js';
 import { diffView } from './diff.js';
 import { h, put } from './dom.js';
 import { clientLink } from './facts.js';
-import { count, counted, date, reading, visible } from './format.js';
+import { count, counted, date, now, reading, visible } from './format.js';
 import { keptOf } from './kept.js';
-import { messageItems, previousOf } from './messages.js';
+import { gapText, messageItems, previousOf } from './messages.js';
 import { PayloadView, readable } from './payload.js';
 import { to } from './route.js';
 import { hasWildcard } from './search.js';
@@ -19,6 +19,7 @@ import { tenancy } from './tenants/tenancy.js';
 /** @typedef {import('./messages.js').Message} Message */
 
 const remembered = 200;
+const listed = 50;
 const mostFields = 100;
 const perSecond = 20;
 const drawPause = 200; // in milliseconds
@@ -28,8 +29,10 @@ const longestInURL = 8000; // the length that every server and proxy should supp
  * @param {string} filter
  * @param {AbortSignal} signal
  * @param {import('./main.js').View['may']} may
+ * @param {string} field to plot; "": the default
+ * @param {(field: string) => void} onChoice called when the user selects another
  */
-export function watchTopic(filter, signal, may) {
+export function watchTopic(filter, signal, may, field, onChoice) {
   const many = hasWildcard(filter);
   const payload = new PayloadView();
   const changes = diffView();
@@ -45,6 +48,10 @@ export function watchTopic(filter, signal, may) {
   let messages = [];
   let skipped = 0;
   let received = 0;
+  /** @type {{since: number, reason: string} | undefined} while the stream is interrupted */
+  let cut;
+  let gap = ''; // since the last message
+  const interruption = h('p', { class: 'warn', role: 'status', hidden: true });
   const resume = h('button', {
     type: 'button', hidden: true, onclick: () => {
       resume.hidden = true;
@@ -83,7 +90,7 @@ export function watchTopic(filter, signal, may) {
   let asked = false;
   function draw() {
     asked = false;
-    put(list, messageItems(messages, many, choose));
+    put(list, messageItems(messages.slice(-listed), many, choose));
     const last = messages.at(-1);
     if (resume.hidden) {
       if (stored && received === 0 && !(Date.parse(last?.at ?? '') > Date.parse(stored[0].at ?? ''))) show(...stored);
@@ -94,17 +101,16 @@ export function watchTopic(filter, signal, may) {
     if (!many) drawChart();
   }
 
-  let field = '';
   /** @param {string} chosen the field that the user has selected, here or for the history's chart */
   function onField(chosen) {
-    field = chosen || field;
+    onChoice(field = chosen || field);
     drawChart();
   }
 
   function drawChart() {
-    const live = messages.filter((m) => !m.retain).map((m) => ({ at: m.at, fields: numbersIn(readable(m)) }));
+    const live = messages.map((m) => ({ at: m.at, gap: m.gap, fields: numbersIn(m.retain ? '' : readable(m)) }));
     const plotted = field || firstField(live.find((m) => m.fields.size > 0)?.fields);
-    const numbers = live.map((m) => ({ at: m.at, number: m.fields.get(plotted) })).filter((p) => p.number !== undefined);
+    const numbers = live.flatMap((m, i) => [{ at: live[i - 1]?.at, number: m.gap ? NaN : undefined }, { at: m.at, number: m.fields.get(plotted) }]).filter((p) => p.at && p.number !== undefined);
     const numeric = live.filter((m) => m.fields.size > 0);
     offerFields(fields, [...new Set(numeric.flatMap((m) => [...m.fields.keys()]))].slice(0, mostFields).sort(), plotted);
     chart.nameField(plotted);
@@ -112,10 +118,18 @@ export function watchTopic(filter, signal, may) {
     chart.update(/** @type {any} */ (numbers));
   }
 
-  listenWhileVisible('messages', { filter, retained: !many, most: perSecond }, {
-    ready: draw,
+  follow('messages', { filter, retained: !many, most: perSecond }, {
+    ready: () => {
+      if (cut) interruption.textContent = gap = gapText(cut);
+      cut = undefined;
+      draw();
+    },
     message: (/** @type {Message} */ m) => {
+      const last = messages.at(-1);
+      if (m.retain && last && last.payload === m.payload && last.payload_base64 === m.payload_base64) return; // sent again after a gap
       m.at = m.published_at;
+      m.gap = gap || (m.skipped ? `${counted(m.skipped, 'message')} skipped.` : undefined);
+      gap = '';
       if (!m.retain) received++;
       skipped += m.skipped ?? 0;
       messages = [...messages.slice(1 - remembered), m];
@@ -123,7 +137,9 @@ export function watchTopic(filter, signal, may) {
       asked = true;
     },
     cut: ({ reason }) => {
-      state.textContent = filter.length > longestInURL ? 'This topic is too long to open directly. Use a filter such as +/# to see its messages.' : `The broker closed the stream: ${reason}.`;
+      cut ??= { since: now(), reason };
+      interruption.hidden = false;
+      interruption.textContent = filter.length > longestInURL ? 'This topic is too long to open directly. Use a filter such as +/# to see its messages.' : `Interrupted: ${reason}. Reconnecting…`;
     },
   }, signal);
 
@@ -154,7 +170,7 @@ export function watchTopic(filter, signal, may) {
   };
   return h('div', { class: 'column' },
     h('section', { class: 'card' },
-      h('h2', { class: 'id' }, visible(filter)), state, payload.element, properties, changes.element,
+      h('h2', { class: 'id' }, visible(filter)), state, interruption, payload.element, properties, changes.element,
       h('div', { class: 'actions' }, resume,
         !many && may('publish') && h('a', { class: 'button', href: to(['try'], { topic: filter }) }, 'Publish to this topic'),
         may('admin') && !tenancy.own && h('a', { class: 'button', href: to(['rule'], { filter }) }, 'Create rule'),
@@ -162,9 +178,9 @@ export function watchTopic(filter, signal, may) {
         may('admin') && !tenancy.own && h('a', { class: 'button', href: to(['edit-history'], { filter }) }, 'Record history'),
         remove)),
     chart.element,
-    !many && filter.length <= longestInURL && keptOf(filter, signal, may('admin'), choose, onStored, onField),
+    !many && filter.length <= longestInURL && keptOf(filter, signal, may('admin'), choose, onStored, field, onField),
     h('section', { class: 'card' }, h('h2', {}, 'Subscribers'), readers),
-    h('section', { class: 'card' }, h('h2', {}, 'Messages (newest first)'), list),
+    h('section', { class: 'card' }, h('h2', {}, 'Messages (newest first)', h('small', {}, ` up to ${listed}`)), list),
     tracer({ topic: filter }, signal, may('admin')));
 }
 
@@ -188,10 +204,10 @@ function numbersIn(payload) {
 }
 
 /**
- * The field to plot for a topic without a history: the first number, or for Sparkplug the first numeric metric.
+ * The field to plot for a topic without a history: a top-level number, or for Sparkplug the first numeric metric.
  * @param {Map<string, number>} [numbers]
  */
 function firstField(numbers) {
   const fields = [...numbers?.keys() ?? []];
-  return fields.find((f) => f.startsWith('metrics.')) ?? fields.find((f) => !f.includes('.')) ?? fields[0] ?? '';
+  return defaultField([...fields.filter((f) => f.startsWith('metrics.')), ...fields.filter((f) => !f.includes('.')), ...fields]);
 }

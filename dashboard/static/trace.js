@@ -2,7 +2,7 @@
 
 import { listen } from './api.js';
 import { h, put } from './dom.js';
-import { bytes, count, now, timeOfDay, visible } from './format.js';
+import { bytes, count, fileName, timeOfDay, visible } from './format.js';
 import { oneLine } from './payload.js';
 
 /**
@@ -105,9 +105,8 @@ export function tracer(about, signal, admin) {
  * @param {string[]} lines
  */
 function download(about, lines) {
-  const name = `trace-${Object.values(about).join('-').slice(0, 60)}-${new Date(now()).toISOString().slice(0, 19)}Z`.replace(/[^\w-]+/g, '-');
   const href = URL.createObjectURL(new Blob(lines, { type: 'application/x-ndjson' }));
-  h('a', { href, download: `${name}.jsonl` }).click();
+  h('a', { href, download: `${fileName('trace', Object.values(about).join('-'))}.jsonl` }).click();
   setTimeout(() => URL.revokeObjectURL(href), 10_000);
 }
 

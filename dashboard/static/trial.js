@@ -20,6 +20,8 @@ export class Trial {
     this.waiting = new Map();
     /** @type {Promise<WebSocket> | undefined} */
     this.socket = undefined;
+    /** @type {Map<string, object>} by filter */
+    this.subscriptions = new Map();
   }
 
   /** Connects, if it is not connected. */
@@ -64,6 +66,24 @@ export class Trial {
     });
     if (!answer.ok) throw new Error(`Refused: ${visible(answer.reason)}.`);
     return answer;
+  }
+
+  /** @param {{filter: string} & Record<string, unknown>} subscribe */
+  async subscribe(subscribe) {
+    const answer = await this.ask({ subscribe });
+    this.subscriptions.set(subscribe.filter, subscribe);
+    return answer;
+  }
+
+  /** @param {string} filter */
+  async unsubscribe(filter) {
+    this.subscriptions.delete(filter);
+    if (this.socket) await this.ask({ unsubscribe: filter });
+  }
+
+  /** Restores the subscriptions after the connection was closed. */
+  async resubscribe() {
+    for (const subscribe of this.subscriptions.values()) await this.ask({ subscribe });
   }
 
   close() {

@@ -11,7 +11,7 @@ function highlighted(line) {
 
 /**
  * @param {string} label
- * @param {string} initial
+ * @param {import('./form.js').Snapshot} initial
  * @param {() => void} changed
  */
 export function codeEditor(label, initial, changed) {
@@ -24,6 +24,6 @@ export function codeEditor(label, initial, changed) {
   };
   input.addEventListener('input', draw);
   input.addEventListener('input', changed);
-  set(initial);
-  return { element: h('div', { class: 'code' }, copy, input), text: () => input.value, set, flush: async () => {} };
+  set(initial.text);
+  return { element: h('div', { class: 'code' }, copy, input), text: () => input.value, snapshot: () => ({ text: input.value }), set, flush: async () => {} };
 }

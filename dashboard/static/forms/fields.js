@@ -1,7 +1,7 @@
 // Form controls that are generated from the configuration's schema.
 
 import { APIError } from '../api.js';
-import { h, put } from '../dom.js';
+import { h, put, reveal } from '../dom.js';
 import { formError } from '../format.js';
 
 /** @typedef {Record<string, any>} Values the settings of a section, with scalars as strings */
@@ -129,7 +129,7 @@ export function markInvalid(form, err) {
   for (const input of form.querySelectorAll('[name]')) {
     const invalid = paths.includes(input.getAttribute('name') ?? '');
     input.setAttribute('aria-invalid', String(invalid));
-    for (let around = input.closest('details'); invalid && around; around = around.parentElement?.closest('details') ?? null) around.open = true;
+    if (invalid) reveal(input);
   }
 }
 

@@ -6,6 +6,8 @@ import { errorText } from '../users/fields.js';
 import { codeEditor } from './code.js';
 import { section } from './fields.js';
 
+/** @typedef {{text: string, pending?: import('./fields.js').Values | undefined}} Snapshot an editor's input: YAML, and edits that it does not have yet */
+
 /** The schema of a top-level section or list. @param {string} key */
 export const fieldsOf = async (key) => (await get('config/fields')).fields.find((f) => f.name === key)?.fields ?? [];
 
@@ -15,7 +17,7 @@ export const convert = (text, values) => send('POST', 'config/convert', { body: 
 /**
  * Like codeEditor. Call flush before text.
  * @param {string} label of the YAML
- * @param {string} initial
+ * @param {Snapshot} initial
  * @param {() => void} changed
  * @param {(values: import('./fields.js').Values, changed: () => void) => Promise<HTMLElement>} draw returns the form
  */
@@ -23,8 +25,7 @@ export function formEditor(label, initial, changed, draw) {
   const code = codeEditor(label, initial, changed);
   const form = h('div');
   const problem = h('div', { role: 'alert' });
-  /** @type {import('./fields.js').Values | undefined} edits that the YAML does not have yet */
-  let pending;
+  let { pending } = initial;
   let wanted = 'Form';
   let latest = 0; // a slow response must not undo a later choice
 
@@ -65,12 +66,13 @@ export function formEditor(label, initial, changed, draw) {
     buttons.forEach((button, i) => button.setAttribute('aria-pressed', String((i === 0) === form.hasChildNodes())));
   }
 
-  const buttons = ['Form', 'YAML'].map((view) => h('button', { type: 'button', onclick: () => show(view) }, view));
+  const buttons = ['Form', 'YAML'].map((view) => h('button', { type: 'button', onclick: () => { show(view); } }, view));
   code.element.hidden = true;
   show(wanted);
   return {
     element: h('div', {}, h('div', { class: 'bar' }, h('div', { class: 'choice', role: 'group', 'aria-label': 'View' }, buttons)), problem, form, code.element),
     text: code.text,
+    snapshot: () => ({ text: code.text(), pending }),
     flush,
     /** @param {string} text */
     set(text) {

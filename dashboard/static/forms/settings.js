@@ -1,10 +1,13 @@
 // The form for the common settings, or for a top-level section such as limits.
 
 import { get, send } from '../api.js';
-import { attempt, confirmDisconnect, warn } from '../dialog.js';
+import { confirmDisconnect, warn } from '../dialog.js';
 import { h, put } from '../dom.js';
+import { Draft } from '../draft.js';
+import { merge } from '../merge.js';
+import { to } from '../route.js';
 import { errorText } from '../users/fields.js';
-import { markInvalid, section } from './fields.js';
+import { section } from './fields.js';
 import { convert, formEditor } from './form.js';
 
 /** @typedef {import('./fields.js').Values} Values */
@@ -62,51 +65,80 @@ async function fieldsFor(key) {
 }
 
 /**
+ * The fields of a form, and their saved values.
+ * @param {string} key as for fieldsFor
+ */
+async function read(key) {
+  const [list, { fields, prefix }] = await Promise.all([get('config/settings'), fieldsFor(key)]);
+  const settings = new Map(list.settings.map((s) => [s.key, s]));
+  const given = valuesOf(fields, settings, prefix);
+  return { fields, prefix, settings, editable: list.runtime_changes, saved: prefix && Object.keys(given).length > 0 ? { [key]: given } : given };
+}
+
+/** @param {import('./form.js').Snapshot} input */
+const entered = async ({ text, pending }) => (await convert(pending ? (await convert(text, pending)).text : text)).values ?? {};
+
+/**
  * @param {string} key as for fieldsFor
  * @param {string} focus the path of a setting to scroll to, or ""
+ * @param {AbortSignal} signal
  */
-export function settingsForm(key, focus) {
+export function settingsForm(key, focus, signal) {
   const card = h('section', { class: 'card', 'aria-label': 'Editor' }, 'Loading…');
+  /** @type {Draft<{base: Values, input: import('./form.js').Snapshot}>} */
+  const draft = new Draft(`the ${key} settings`, to(['settings', key]), signal);
   const reload = () => load().catch((err) => put(card, errorText(err)));
+  const reset = () => {
+    draft.drop();
+    return reload();
+  };
+
+  /** The draft, with what was saved since it began. @param {Values} saved @param {string} empty the YAML without any value */
+  async function restore(saved, empty) {
+    const kept = draft.value;
+    if (!kept) return { base: saved, input: { text: Object.keys(saved).length > 0 ? (await convert('', saved)).text : empty } };
+    const merged = await entered(kept.input).then((mine) => merge(kept.base, mine, saved), () => undefined); // invalid YAML stays as it is
+    return merged ? { base: merged.conflicts.length > 0 ? kept.base : saved, input: { text: kept.input.text, pending: merged.value } } : kept;
+  }
+
+  /**
+   * Sends only what was edited, so that secrets and other people's changes stay as they are.
+   * @param {string} [accepted] the conflicts that the user has chosen to overwrite
+   * @returns {Promise<string | void>}
+   */
+  async function save(accepted = '') {
+    if (!draft.value) return 'No settings changed.';
+    const [mine, { saved, settings }] = await Promise.all([entered(draft.value.input), read(key)]);
+    const { value, conflicts } = merge(draft.value.base, mine, saved);
+    const theirs = conflicts.join('\n');
+    if (theirs && theirs !== accepted) return draft.conflict(theirs, () => save(theirs));
+    const [before, after] = [new Map(flattened(saved)), new Map(flattened(value))];
+    const edited = [...before.keys(), ...after.keys()].filter((path) => before.get(path) !== after.get(path));
+    const body = { settings: Object.fromEntries(edited.map((path) => [path, after.get(path) ?? settings.get(path)?.default ?? ''])) };
+    const done = edited.length > 0 && await confirmDisconnect((options) => send('PATCH', 'config/settings', { ...options, body }));
+    await reset();
+    if (!done) return 'No settings changed.';
+    done.warnings?.forEach(warn);
+    return `Saved.${restartNote(done.waiting_for_restart)}`;
+  }
 
   async function load() {
-    const [list, { fields, prefix }] = await Promise.all([get('config/settings'), fieldsFor(key)]);
-    const settings = new Map(list.settings.map((s) => [s.key, s]));
-    const given = valuesOf(fields, settings, prefix);
-    const saved = prefix ? { [key]: given } : given;
-    const state = h('div', { role: 'status' });
+    const { fields, prefix, settings, editable, saved } = await read(key);
     const note = (/** @type {string} */ path) => {
       const s = settings.get(path);
       return `${s?.restart ? ' Requires a restart.' : ''}${s && s.source !== 'default' ? ` Source: ${s.source}.` : ''}`;
     };
     const folds = ['limits', 'capabilities'].includes(key);
     const layout = { note, labels: prefix ? {} : common, primary: (/** @type {string} */ path) => !folds || [...primary, focus].some((p) => p === path || p.startsWith(`${path}.`) || path.startsWith(`${p}.`)) };
-    const initial = Object.keys(given).length > 0 ? (await convert('', saved)).text : prefix && `${key}:\n`;
-    const editor = formEditor('Settings YAML', initial, () => put(state, 'Unsaved changes'), async (values, changed) => {
+    const { base, input } = await restore(saved, prefix && `${key}:\n`);
+    /** @type {ReturnType<typeof formEditor>} */
+    const editor = formEditor('Settings YAML', input, () => draft.keep({ base, input: editor.snapshot() }), async (values, changed) => {
       const form = section(fields, prefix ? values[key] ??= {} : values, layout, changed, prefix);
       const wanted = form.querySelector(`[data-key="${CSS.escape(focus)}"] input`);
       if (wanted instanceof HTMLElement) setTimeout(() => wanted.focus()); // once it is on the page
       return form;
     });
-
-    /** Sends only what was edited, so that secrets and other people's changes stay as they are. */
-    async function save() {
-      await editor.flush();
-      const [before, after] = [new Map(flattened(saved)), new Map(flattened((await convert(editor.text())).values ?? {}))];
-      const edited = [...before.keys(), ...after.keys()].filter((path) => before.get(path) !== after.get(path));
-      if (edited.length === 0) return 'No settings changed.';
-      const body = { settings: Object.fromEntries(edited.map((path) => [path, after.get(path) ?? settings.get(path)?.default ?? ''])) };
-      const done = await confirmDisconnect((options) => send('PATCH', 'config/settings', { ...options, body }));
-      done.warnings?.forEach(warn);
-      await reload();
-      return `Saved.${restartNote(done.waiting_for_restart)}`;
-    }
-    const submit = () => attempt(() => save().catch((err) => {
-      put(state, errorText(err));
-      markInvalid(card, err);
-    }));
-    put(card, editor.element, list.runtime_changes && h('div', { class: 'actions pinned' },
-      h('button', { type: 'button', class: 'main', onclick: submit }, 'Save'), h('button', { type: 'button', onclick: reload }, 'Discard'), state));
+    put(card, draft.form(save, [editor.element], [editable && h('button', { class: 'main' }, 'Save'), h('button', { type: 'button', onclick: reset }, 'Discard')]));
   }
   reload();
   return card;

@@ -2,7 +2,7 @@
 
 import { get, getClient } from '../api.js';
 import { h, put } from '../dom.js';
-import { visible } from '../format.js';
+import { localTimes, visible } from '../format.js';
 import { remember } from '../route.js';
 
 /** @param {import('../main.js').View} view */
@@ -33,18 +33,14 @@ export function access({ root, query, signal }) {
       const found = await get('access/explain', asked, signal);
       const text = { allow: 'Allowed', deny: 'Denied', pass: 'Depends on the password' }[/** @type {string} */ (found.decision)] ?? found.decision;
       put(answer, h('div', { class: 'state' }, h('p', { class: found.decision === 'deny' ? 'bad' : 'good' }, `${text}${found.rule ? `: ${visible(found.rule)}` : ''}.`)),
-        h('ol', { class: 'findings' }, found.steps.map((/** @type {API.AccessStep} */ s) => h('li', {}, h('b', { class: 'id' }, visible(s.rule)), h('span', {}, s.text && h('code', {}, visible(s.text)), ' ', visible(s.why)), h('span', {}, s.decision === 'pass' ? 'skipped' : s.decision)))));
+        h('ol', { class: 'findings' }, found.steps.map((/** @type {API.AccessStep} */ s) => h('li', {}, h('b', { class: 'id' }, visible(s.rule)), h('span', {}, s.text && h('code', {}, visible(s.text)), ' ', visible(localTimes(s.why))), h('span', {}, s.decision === 'pass' ? 'skipped' : s.decision)))));
     } catch (err) {
       if (!signal.aborted) put(answer, h('p', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
     }
   }
-  const submit = (/** @type {Event} */ event) => {
-    event.preventDefault();
-    find();
-  };
   if (query.get('action')) find();
   put(root, h('h1', {}, 'ACL test'), h('section', { class: 'card' },
     h('p', { class: 'quiet' }, 'If you leave the username, address or listener empty, it is filled in from the client’s session.'),
-    h('form', { class: 'form', onsubmit: submit }, h('label', {}, 'Client ID', client), h('label', {}, 'Username', username),
+    h('form', { class: 'form', onsubmit: () => { find(); } }, h('label', {}, 'Client ID', client), h('label', {}, 'Username', username),
       h('label', {}, 'Action', action), h('label', {}, 'Topic or filter', topic), h('label', {}, 'Address', remote), h('label', {}, 'Listener', listener), h('button', { class: 'main' }, 'Check access')), answer));
 }

@@ -1,6 +1,6 @@
 // The Accounts page: dashboard accounts, API keys and logins.
 
-import { every, get, request, send } from '../api.js';
+import { connection, every, get, request, send } from '../api.js';
 import { ask, askAndSave, attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { visible } from '../format.js';
@@ -58,10 +58,10 @@ async function remove(account) {
     const keysTo = h('select', {}, h('option', { value: '' }, 'Revoke them'), [...others].map((name) => h('option', { value: name }, `Hand them over to ${visible(name)}`)));
     const text = h('div', { class: 'stack' }, h('p', {}, `${visible(account.name)} will be logged out.`),
       owned.length > 0 && [h('p', {}, `The account owns these API keys: ${owned.map((k) => visible(k.name)).join(', ')}.`), h('label', {}, 'Its API keys', keysTo)]);
-    if (document.querySelector('dialog[open]')) return undefined; // a second click, while the lists were loading
-    if (!await ask('Delete this account?', text, 'Delete')) return undefined;
-    await send('DELETE', path(account), { query: { keys_to: keysTo.value || undefined } });
-    return 'Deleted.';
+    await askAndSave('Delete this account?', text, async () => {
+      await send('DELETE', path(account), { query: { keys_to: keysTo.value || undefined } });
+      return 'Deleted.';
+    }, 'Delete', 'danger');
   });
 }
 
@@ -97,7 +97,7 @@ function logins() {
     if (!await ask('Log out all users?', 'Every browser, including this one, will have to log in again. API keys remain valid.', 'Log out all users')) return;
     await attempt(async () => {
       await request('DELETE', 'login?everybody=true');
-      location.reload();
+      connection.dispatchEvent(new Event('logged-out'));
     });
   };
   return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Logins'), h('button', { type: 'button', class: 'danger', onclick: end }, 'Log out all users')),

@@ -1,7 +1,7 @@
 // The Alarms page: active, muted and past alarms.
 
 import { every, get, send } from '../api.js';
-import { ask, attempt, notice } from '../dialog.js';
+import { ask, askAndSave, attempt, notice } from '../dialog.js';
 import { h, put, say } from '../dom.js';
 import { alarmText, counted, moment, visible } from '../format.js';
 import { alarms as pastAlarms, pastList } from '../past.js';
@@ -22,7 +22,9 @@ async function mute(a) {
   const all = h('input', { type: 'checkbox' });
   const form = h('div', { class: 'stack' }, h('p', {}, 'A muted alarm stays on this page, but does not affect the health status or send notifications.'), h('label', {}, 'Duration', duration),
     a.subject && h('label', { class: 'check' }, all, `All ${a.name} alarms, not only for ${visible(a.subject)}`));
-  if (await ask('Mute this alarm?', form, 'Mute', 'main')) await send('PUT', mutePath(a), { query: { subject: all.checked ? '' : a.subject }, body: { duration: duration.value } });
+  await askAndSave('Mute this alarm?', form, async () => {
+    await send('PUT', mutePath(a), { query: { subject: all.checked ? '' : a.subject }, body: { duration: duration.value } });
+  }, 'Mute');
 }
 
 /** @param {API.Alarm} a */

@@ -28,13 +28,11 @@ export function bans({ root, signal, may }) {
   const refresh = every(10_000, signal, async () => {
     table.update((await get('bans', {}, signal)).bans, 'No bans. A ban blocks a client ID, a user or a network from connecting.');
   });
-  const add = async () => {
+  const add = () => {
     const kind = h('select', {}, [['client_id', 'Client ID'], ['username', 'User'], ['network', 'Address or network']].map(([value, text]) => h('option', { value }, text)));
     const name = h('input', { required: true, autocapitalize: 'none', spellcheck: 'false' });
     const tenant = h('input', { placeholder: 'All tenants', autocapitalize: 'none', spellcheck: 'false' });
-    const how = await askBan('Add ban', h('label', {}, 'Ban by', kind), h('label', {}, 'Name or address', name), withTenants(h('label', {}, 'Tenant', tenant)));
-    if (!how) return;
-    attempt(async () => {
+    return askBan('Add ban', [h('label', {}, 'Ban by', kind), h('label', {}, 'Name or address', name), withTenants(h('label', {}, 'Tenant', tenant))], async (how) => {
       await send('POST', 'bans', { body: { [kind.value]: name.value, ...tenant.value && { tenant: tenant.value }, ...how } });
       refresh();
       return 'Ban added.';

@@ -123,16 +123,12 @@ function card({ may }, name, refresh) {
     }),
   }, 'Pause');
   const tryNow = h('button', {
-    type: 'button', onclick: async () => {
-      tryNow.disabled = true;
-      await attempt(async () => {
-        const came = await send('POST', `${path}/try`);
-        refresh();
-        if (!came.connected) throw new Error(came.error);
-        return `${name} is connected.`;
-      });
-      tryNow.disabled = false;
-    },
+    type: 'button', onclick: () => attempt(async () => {
+      const came = await send('POST', `${path}/try`);
+      refresh();
+      if (!came.connected) throw new Error(came.error);
+      return `${name} is connected.`;
+    }),
   }, 'Retry now');
   /** @type {{at: number, forwarded: number, received: number} | undefined} */
   let before;

@@ -9,6 +9,7 @@ import { dropCards } from '../drops.js';
 import { clientStatus, facts, gauge, lostCount, statusText, whyLost } from '../facts.js';
 import { ago, bytes, count, counted, date, duration, visible } from '../format.js';
 import { internalPrefix } from '../internal.js';
+import { listing } from '../listing.js';
 import { reasonText } from '../past.js';
 import { queueCard } from '../queue.js';
 import { askRate } from '../rate.js';
@@ -18,17 +19,20 @@ import { Table } from '../table.js';
 import { tracer } from '../trace.js';
 import { tenancy } from '../tenants/tenancy.js';
 
+const lastConnections = 10;
+
 /** @param {import('../main.js').View} view */
 export function client({ root, rest, signal, may }) {
   const id = rest[0] ?? '';
   const state = h('p', { class: 'bar', role: 'status' });
   const about = facts();
   const queue = facts();
-  const subscriptions = subscriptionTable(id, may('admin'));
+  const subscriptions = subscriptionsCard(id, signal, may('admin'));
   const ended = endedTable();
   const reasons = reasonTable();
   const tally = h('section', { class: 'card', hidden: true }, h('h2', {}, 'Disconnect and refusal reasons'), reasons.element);
-  const actions = may('admin') ? buttons(id) : null;
+  const disconnecting = disconnectButton(id);
+  const actions = may('admin') ? buttons(id, disconnecting) : null;
   const forgetting = may('admin') ? forgetButton(id) : null;
   const retiring = may('admin') && !tenancy.own && h('button', { type: 'button', class: 'danger', onclick: () => attempt(() => retire(id)) }, 'Retire');
   const cause = h('p', { class: 'alarm output' });
@@ -36,13 +40,13 @@ export function client({ root, rest, signal, may }) {
     h('div', { class: 'halves' },
       h('section', { class: 'card' }, h('h2', {}, 'Connection'), about.element),
       h('section', { class: 'card' }, h('h2', {}, 'Messages'), queue.element)),
-    h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Subscriptions'), subscriptions.form), subscriptions.table.element),
+    subscriptions,
     !id.startsWith(internalPrefix) && queueCard(id, signal, may('admin')),
     tracer({ client_id: id }, signal, may('admin')));
   put(root,
     h('p', {}, h('a', { href: to(['clients']) }, 'Clients')),
     h('h1', { class: 'id' }, visible(id)), state, cause, pages,
-    !tenancy.own && dropCards(signal, id), tally, !tenancy.own && h('section', { class: 'card' }, h('h2', {}, 'Previous connections'), ended.element));
+    !tenancy.own && dropCards(signal, id), tally, !tenancy.own && h('section', { class: 'card' }, h('h2', {}, 'Previous connections', h('small', {}, ` the last ${lastConnections}`)), ended.element));
 
   every(2000, signal, async () => {
     let found;
@@ -57,6 +61,7 @@ export function client({ root, rest, signal, may }) {
       return;
     }
     pages.hidden = Boolean(found.session_ended);
+    disconnecting.hidden = !found.connected;
     put(state, h('span', {}, h('span', { class: found.connected ? 'dot on' : 'dot' }), found.connected ? `connected ${ago(found.connected_at)}` : `offline, ${found.only_refused ? 'refused' : 'disconnected'} ${ago(found.disconnected_at)}`,
       found.session_ended && ', without a session', found.last_message_at && `; last message ${ago(found.last_message_at)}`),
     !tenancy.own && h('a', { class: 'button', href: to(['why'], { client: id }) }, 'Diagnose delivery'), found.session_ended ? forgetting : actions, retiring);
@@ -64,12 +69,10 @@ export function client({ root, rest, signal, may }) {
     about.update(connectionFacts(found));
     queue.update(messageFacts(found));
   });
+  if (tenancy.own) return;
   every(5000, signal, async () => {
-    const subs = await get('subscriptions', { client_id: id, limit: 200 }, signal);
-    subscriptions.table.update(subs.subscriptions, 'This client has no subscriptions, so it receives no messages.');
-    if (tenancy.own) return;
     const [connections, connectionSummaries] = await Promise.all([
-      get('connections/ended', { client_id: id, limit: 10 }, signal), get('connections/clients', { client_id: id }, signal),
+      get('connections/ended', { client_id: id, limit: lastConnections }, signal), get('connections/clients', { client_id: id }, signal),
     ]);
     ended.update(connections.connections, 'No previous connections recorded.');
     reasons.update(connectionSummaries.clients[0]?.reasons ?? []);
@@ -124,11 +127,16 @@ function forgetButton(id) {
 }
 
 /** @param {string} id */
-function buttons(id) {
+function disconnectButton(id) {
   const disconnect = () => attempt(async () => {
     await send('POST', `${clientPath(id)}/disconnect`, { body: {} });
     return 'Disconnected. The client may reconnect automatically.';
   });
+  return h('button', { type: 'button', onclick: disconnect }, 'Disconnect');
+}
+
+/** @param {string} id @param {HTMLElement} disconnect */
+function buttons(id, disconnect) {
   const remove = async () => {
     const sure = await ask('Delete this session?', `${visible(id)} will be disconnected and will lose its subscriptions and queued messages. This cannot be undone.`, 'Delete session');
     if (!sure) return;
@@ -137,42 +145,38 @@ function buttons(id) {
       return 'Session deleted.';
     });
   };
-  const ban = async () => {
-    const how = await askBan('Ban this client?', h('p', {}, `${visible(id)} will be disconnected and cannot reconnect until the ban ends. Bans are listed on the Bans page.`));
-    if (!how) return;
-    await attempt(async () => {
-      await send('POST', 'bans', { body: { client_id: id, ...how } });
-      return 'Client banned.';
-    });
-  };
+  const ban = () => askBan('Ban this client?', [h('p', {}, `${visible(id)} cannot connect until the ban ends. Bans are listed on the Bans page.`)], async (how) => {
+    await send('POST', 'bans', { body: { client_id: id, ...how } });
+    return 'Client banned.';
+  });
   return h('span', { class: 'actions' },
     !tenancy.own && h('button', { type: 'button', onclick: () => attempt(() => askRate(id)) }, 'Limit rate'),
-    h('button', { type: 'button', onclick: disconnect }, 'Disconnect'),
+    disconnect,
     h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete session'),
     !tenancy.own && h('button', { type: 'button', class: 'danger', onclick: ban }, 'Ban'));
 }
 
 /**
  * @param {string} id
+ * @param {AbortSignal} signal
  * @param {boolean} admin
  */
-function subscriptionTable(id, admin) {
+function subscriptionsCard(id, signal, admin) {
   const end = async (/** @type {string} */ filter) => {
     if (!await ask('Remove this subscription?', `${visible(id)} will stop receiving messages for ${visible(filter)}, and is not notified.`, 'Unsubscribe')) return;
     await attempt(async () => {
       await send('POST', `${clientPath(id)}/unsubscribe`, { body: { filters: [filter] } });
+      list.refresh();
       return `Unsubscribed from ${filter}.`;
     });
   };
   const filter = h('input', { 'aria-label': 'Topic filter', placeholder: 'home/#', required: true });
-  const add = (/** @type {Event} */ event) => {
-    event.preventDefault();
-    attempt(async () => {
-      const { results } = await send('POST', `${clientPath(id)}/subscribe`, { body: { subscriptions: [{ filter: filter.value, qos: 1 }] } });
-      if (!results[0]?.ok) throw new Error(`Refused: ${results[0]?.reason}.`);
-      return `Subscribed to ${filter.value}.`;
-    });
-  };
+  const add = () => attempt(async () => {
+    const { results } = await send('POST', `${clientPath(id)}/subscribe`, { body: { subscriptions: [{ filter: filter.value, qos: 1 }] } });
+    if (!results[0]?.ok) throw new Error(`Refused: ${results[0]?.reason}.`);
+    list.refresh();
+    return `Subscribed to ${filter.value}.`;
+  });
   /** @type {import('../table.js').Column<API.Subscription>[]} */
   const columns = [
     { title: 'Filter', text: (s) => s.filter, draw: (s) => h('span', { class: 'id' }, visible(s.filter)) },
@@ -182,8 +186,12 @@ function subscriptionTable(id, admin) {
   if (admin) {
     columns.push({ title: 'Actions', kind: 'number', text: () => 'x', draw: (s) => h('button', { type: 'button', class: 'plain', 'aria-label': `Unsubscribe from ${s.filter}`, onclick: () => end(s.filter) }, 'Unsubscribe') });
   }
-  const table = new Table({ label: 'Subscriptions', key: (s) => s.filter, columns });
-  return { table, form: admin ? h('form', { class: 'inline', onsubmit: add }, filter, h('button', {}, 'Add subscription')) : null };
+  const list = listing({ label: 'Subscriptions', key: (s) => s.filter, columns }, { noun: 'subscription', empty: 'This client has no subscriptions, so it receives no messages.', signal }, async (query) => {
+    const found = await get('subscriptions', { ...query, client_id: id }, signal);
+    return { ...found, rows: found.subscriptions };
+  });
+  return h('section', { class: 'card' },
+    h('div', { class: 'bar' }, h('h2', {}, 'Subscriptions'), list.search, admin && h('form', { class: 'inline', onsubmit: add }, filter, h('button', {}, 'Add subscription'))), list.parts);
 }
 
 function reasonTable() {

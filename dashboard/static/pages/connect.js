@@ -9,7 +9,7 @@ import { issueCertificate, pemLink } from '../users/certificates.js';
 import { hasDatabase } from '../users/database.js';
 import { editListener } from './listeners.js';
 
-/** @typedef {{e: API.Endpoint, host: string, port: string, url: string, secure: boolean, user: string, files: string}} Connection files is the name of the device's certificate and key, or "" */
+/** @typedef {{e: API.Endpoint, host: string, port: string, url: string, secure: boolean, id: string, user: string, files: string}} Connection files is the name of the device's certificate and key, or "" */
 
 /** @type {Record<string, string>} by protocol, in order of preference */
 const schemes = { tls: 'mqtts', tcp: 'mqtt', wss: 'wss', ws: 'ws' };
@@ -18,26 +18,28 @@ const isLocal = (/** @type {string} */ host) => /^(localhost$|127\.|::1$)/.test(
 const ownHost = () => location.hostname.replace(/^\[|\]$/g, '');
 const string = JSON.stringify;
 
-/** @type {Record<string, (c: Connection) => string>} */
+/** Each stays connected, and exits with an error if its login is refused. @type {Record<string, (c: Connection) => string>} */
 const examples = {
-  mosquitto_pub: ({ e, host, port, secure, user, files }) => [
-    `mosquitto_pub -h ${shell(host)} -p ${port}`, secure && (e.ca_certificate ? '--cafile ca.pem' : '--tls-use-os-certs'), files && `--cert ${shell(`${files}.pem`)} --key ${shell(`${files}.key`)}`,
-    user && `-u ${shell(user)} -P 'PASSWORD'`, '-t hello/world -m hi -q 1 -r',
+  mosquitto_pub: ({ e, host, port, secure, id, user, files }) => [
+    `mosquitto_pub -h ${shell(host)} -p ${port} -i ${shell(id)}`, secure && (e.ca_certificate ? '--cafile ca.pem' : '--tls-use-os-certs'), files && `--cert ${shell(`${files}.pem`)} --key ${shell(`${files}.key`)}`,
+    user && `-u ${shell(user)} -P 'PASSWORD'`, '-t hello/world -m hi -q 1 -r --repeat 1000 --repeat-delay 10',
   ].filter(Boolean).join(' '),
-  Python: ({ e, host, port, url, secure, user, files }) => [
-    'import paho.mqtt.client as mqtt  # pip install paho-mqtt\n',
-    `client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2${url.startsWith('ws') ? ', transport="websockets"' : ''})`,
+  Python: ({ e, host, port, url, secure, id, user, files }) => [
+    'import paho.mqtt.client as mqtt  # pip install paho-mqtt\n', 'def on_connect(client, userdata, flags, reason, properties):',
+    '    if reason.is_failure:', '        raise SystemExit(f"The broker refused the login: {reason}")',
+    '    print("Connected. Press Ctrl+C to stop.")', '    client.publish("hello/world", "hi", qos=1, retain=True)\n',
+    `client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, client_id=${string(id)}${url.startsWith('ws') ? ', transport="websockets"' : ''})`,
     url.startsWith('ws') && e.path && `client.ws_set_options(path=${string(e.path)})`,
     secure && `client.tls_set(${e.ca_certificate ? '"ca.pem"' : 'None'}${files && `, ${string(`${files}.pem`)}, ${string(`${files}.key`)}`})`,
     user && `client.username_pw_set(${string(user)}, "PASSWORD")`,
-    `client.connect(${string(host)}, ${port})`, 'client.loop_start()', 'client.publish("hello/world", "hi", qos=1, retain=True).wait_for_publish(10)',
+    'client.on_connect = on_connect', `client.connect(${string(host)}, ${port})`, 'client.loop_forever()',
   ].filter(Boolean).join('\n'),
-  'Node.js': ({ e, url, user, files }) => [
-    'const mqtt = require("mqtt"); // npm install mqtt\n', `const client = mqtt.connect(${string(url)}, {`,
+  'Node.js': ({ e, url, id, user, files }) => [
+    'const mqtt = require("mqtt"); // npm install mqtt\n', `const client = mqtt.connect(${string(url)}, {`, `  clientId: ${string(id)},`,
     user && `  username: ${string(user)}, password: "PASSWORD",`, e.ca_certificate && '  ca: require("fs").readFileSync("ca.pem"),',
     files && `  cert: require("fs").readFileSync(${string(`${files}.pem`)}), key: require("fs").readFileSync(${string(`${files}.key`)}),`, '});',
-    'client.on("error", console.error);',
-    'client.publish("hello/world", "hi", { qos: 1, retain: true }, () => client.end());',
+    'client.on("connect", () => {', '  console.log("Connected. Press Ctrl+C to stop.");', '  client.publish("hello/world", "hi", { qos: 1, retain: true });', '});',
+    'client.on("error", (err) => {', '  console.error(err.message || err.code);', '  if (Number.isInteger(err.code)) process.exit(1); // the broker refused the login', '});',
   ].filter(Boolean).join('\n'),
 };
 
@@ -120,8 +122,8 @@ export function connectCard(title, signal) {
     const files = e.device_certificates && certified || (e.client_certificate === 'required' ? 'device' : '');
     const user = added || (e.anonymous === 'nobody' || web && e.anonymous === 'loopback' ? 'USERNAME' : '');
     return put(code, h('div', { class: 'bar' }, h('b', {}, 'Publish a message with'), language),
-      snippet(examples[language.value]?.({ e, host, port, url, secure, files, user: files && e.device_certificates ? '' : user }) ?? ''),
-      h('p', { class: 'quiet' }, 'The message appears under ', h('a', { href: to(['topics'], { topic: 'hello/world' }) }, 'Topics'), '. If the device cannot connect, see ',
+      snippet(examples[language.value]?.({ e, host, port, url, secure, files, id: (e.device_certificates && certified) || added || 'my-device', user: files && e.device_certificates ? '' : user }) ?? ''),
+      h('p', { class: 'quiet' }, 'While it runs, the device is listed under ', h('a', { href: to(['clients']) }, 'Clients'), '. Give each device its own client ID. The message appears under ', h('a', { href: to(['topics'], { topic: 'hello/world' }) }, 'Topics'), '. If the device cannot connect, see ',
         h('a', { href: to(['history', 'refused']) }, 'why it was refused'), '.'));
   }
 

@@ -2,12 +2,13 @@
 
 import { every, get, send } from '../api.js';
 import { Chart } from '../chart.js';
-import { ask, attempt } from '../dialog.js';
+import { ask, askAndSave, attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { clientLink, drops, facts, gauge } from '../facts.js';
 import { bytes, count, counted, date, duration, rate, visible } from '../format.js';
 import { to } from '../route.js';
 import { Table } from '../table.js';
+import { TimeField } from '../time.js';
 import { refusedCard } from './refused.js';
 
 /** @param {API.ConsumerGroup} g */
@@ -22,25 +23,23 @@ function problem(g) {
 /**
  * Asks for a period, shows what the history has for it, and replays that. The inputs then hold what is left.
  * @param {string} name
- * @param {HTMLInputElement} since
- * @param {HTMLInputElement} until
+ * @param {TimeField} since
+ * @param {TimeField} until
  */
-async function replay(name, since, until) {
-  const form = h('div', { class: 'stack' },
-    h('p', {}, 'Enter a duration before now, such as 6h, or a timestamp. A message history must cover the group’s filter.'),
-    h('label', {}, 'Since', since), h('label', {}, 'Until', until));
-  if (!await ask(`Replay into ${name}`, form, 'Count messages', 'main')) return '';
-  const found = await send('POST', `consumers/${encodeURIComponent(name)}/replay/preview`, { query: { from: since.value.trim(), to: until.value.trim() } });
-  if (!found.oldest) return 'The history has no messages for this group in that period.';
-  const effect = `The oldest is from ${date(found.oldest)}, and they take ${bytes(found.bytes)}. Workers get them again, mixed with new messages.`;
-  if (!await ask(`Replay ${counted(found.messages, 'message')}?`, effect, 'Start replay', 'main')) return '';
-  const done = await send('POST', `consumers/${encodeURIComponent(name)}/replay`, { query: { from: found.oldest, to: found.to } });
-  since.value = done.next ?? '1h';
-  until.value = done.next ? done.to : '';
-  if (!done.next) return `${counted(done.messages, 'message')} replayed.`;
-  await ask('The replay is not complete', `The queue is three quarters full after ${counted(done.messages, 'message')}. `
-    + `Once the workers have caught up, replay since ${done.next} until ${done.to}. The form now has these times.`, 'OK', 'main');
-  return '';
+function replay(name, since, until) {
+  return askAndSave(`Replay into ${name}`, [
+    h('p', {}, 'Enter a duration before now, such as 6h, or a local time. A message history must cover the group’s filter.'),
+    h('label', {}, 'Since', since.input), h('label', {}, 'Until', until.input),
+  ], async () => {
+    const found = await send('POST', `consumers/${encodeURIComponent(name)}/replay/preview`, { query: { from: since.value, to: until.value } });
+    if (!found.oldest) throw new Error('The history has no messages for this group in that period.');
+    const effect = `The oldest is from ${date(found.oldest)}, and they take ${bytes(found.bytes)}. Workers get them again, mixed with new messages.`;
+    if (!await ask(`Replay ${counted(found.messages, 'message')}?`, effect, 'Start replay', 'main')) throw new Error('Nothing was changed.');
+    const done = await send('POST', `consumers/${encodeURIComponent(name)}/replay`, { query: { from: found.oldest, to: found.to } });
+    [since.value, until.value] = done.next ? [done.next, done.to] : ['1h', ''];
+    if (!done.next) return `${counted(done.messages, 'message')} replayed.`;
+    throw new Error(`The replay stopped after ${counted(done.messages, 'message')}, because the queue is three quarters full. The form now has the rest of the period. Replay it once the workers have caught up.`);
+  }, 'Count messages');
 }
 
 /**
@@ -82,7 +81,7 @@ export function consumers(view) {
     none.hidden = found.length > 0;
     list.hidden = found.length === 0;
     table.update(found);
-    const g = found.find((one) => one.name === chosen) ?? found[0];
+    const g = chosen ? found.find((one) => one.name === chosen) : found[0];
     if (g?.name !== shown?.name) {
       shown = g && details(view, g.name, () => refresh());
       put(below, shown?.element);
@@ -99,14 +98,14 @@ export function consumers(view) {
 function details(view, name, refresh) {
   const warning = h('p', { class: 'warn' });
   const risk = h('p', { class: 'warn', hidden: true }, 'A worker that fails can lose all queued QoS 0 messages. To prevent that, turn on upgrade_qos in the group’s editor.');
-  const since = h('input', { value: '1h', required: true });
-  const until = h('input', { placeholder: 'now' });
+  const since = new TimeField({ value: '1h', required: true });
+  const until = new TimeField({ placeholder: 'now' });
   /** @type {API.ConsumerGroup['most_failed']} */
   let mostFailed;
   const skipButton = h('button', { type: 'button', hidden: true, onclick: () => attempt(() => skip(name, mostFailed)).then(refresh) }, 'Skip message');
   const actions = [
     skipButton,
-    h('button', { type: 'button', onclick: () => attempt(() => replay(name, since, until)).then(refresh) }, 'Replay'),
+    h('button', { type: 'button', onclick: () => replay(name, since, until).then(refresh) }, 'Replay'),
     h('a', { class: 'button', href: to(['edit-consumer', name]), 'aria-label': `Edit: ${name}` }, 'Edit'),
   ];
   const state = facts();

@@ -18,15 +18,14 @@ export function delayed({ root, query, signal, may }) {
   const table = new Table({ label: 'Delayed messages', key: (/** @type {API.Delayed} */ m) => String(m.id), columns: columns(may('admin'), () => refresh()) });
   const pages = pager(() => refresh());
   put(root, h('h1', {}, 'Delayed messages'),
-    h('form', {
-      class: 'bar', onsubmit: (/** @type {Event} */ event) => {
-        event.preventDefault();
-        pages.reset();
-        remember(selection());
-        refresh();
-      },
-    }, filter, username, publisher, h('button', {}, 'Search')),
+    h('form', { class: 'bar', onsubmit: search, oninput: search }, filter, username, publisher, h('button', {}, 'Search')),
     wrong, table.element, pages.element);
+
+  function search() {
+    pages.reset();
+    remember(selection());
+    refresh();
+  }
 
   const refresh = every(2000, signal, async () => {
     const wanted = selection();

@@ -5,6 +5,7 @@ import { h, put } from '../dom.js';
 import { entryEditor, entryPage } from '../editor.js';
 import { entryError } from '../forms/fields.js';
 import { bridgePreview } from '../forms/preview.js';
+import { to } from '../route.js';
 import { kinds } from './bridges.js';
 
 /** @typedef {import('../editor.js').List & {page: 'bridges' | 'histories' | 'consumers'}} List */
@@ -14,7 +15,7 @@ const bridges = { noun: 'Bridge', key: 'bridges', page: 'bridges', title: 'Bridg
 /** @type {List} */
 const histories = { noun: 'History', key: 'history', page: 'histories', title: 'Message history', deletion: 'its messages will stay in the store, but cannot be read' };
 /** @type {List} */
-const consumers = { noun: 'Consumer group', key: 'consumers', page: 'consumers', title: 'Consumer groups', deletion: 'its queued messages will stay in the store without being delivered' };
+const consumers = { noun: 'Consumer group', key: 'consumers', page: 'consumers', title: 'Consumer groups', selected: (name) => to(['consumers', name]), deletion: 'its queued messages will stay in the store without being delivered' };
 
 /** @type {Record<string, string[]>} */
 const targets = {
@@ -54,13 +55,13 @@ export const bridge = (view) => entryPage(view, bridges, (file, written) => {
   /** @type {ReturnType<typeof bridgePreview>} */
   const preview = bridgePreview(editor, written?.name, !file.read_only, view.signal);
   const kind = h('select', {}, Object.keys(targets).map((value) => h('option', { value }, value === 'sql' ? 'PostgreSQL, MySQL or MariaDB' : kinds[value])));
+  kind.value = chosen = Object.keys(targets).find((target) => editor.text().includes(`\n${target}:`)) ?? chosen; // of a restored draft
   kind.addEventListener('change', async () => {
     if (await editor.replace(template(kind.value, filter))) chosen = kind.value;
     kind.value = chosen;
   });
   return h('div', { class: 'split even' }, editor.card({
     above: !written && h('p', {}, h('label', {}, 'Target', kind)),
-    save: h('button', { type: 'button', class: 'main', onclick: () => editor.save() }, 'Save'),
     hint: ['Saved secrets appear as ***. If you change the address, enter them again. The manual lists ', manual('configuration-reference.html#bridges', 'all settings'), '.'],
   }), h('div', { class: 'beside' }, preview.element, test.card(editor.current)));
 });
@@ -71,7 +72,6 @@ export const messageHistory = (view) => entryPage(view, histories, (file, writte
   const example = `name: sensors\nfilters: [${JSON.stringify(view.query.get('filter') ?? 'sensors/#')}]\nkeep:\n  age: 7d\n`;
   const editor = entryEditor({ list: histories, file, written, example, signal: view.signal, layout: {}, changed: test.clear });
   return h('div', { class: 'split even' }, editor.card({
-    save: h('button', { type: 'button', class: 'main', onclick: () => editor.save() }, 'Save'),
     hint: ['Lowering a limit permanently deletes the messages that exceed it. The manual explains the ', manual('history.html', 'retention limits'), '.'],
   }), test.card(editor.current));
 });
@@ -82,7 +82,6 @@ export const consumerGroup = (view) => entryPage(view, consumers, (file, written
   const example = `name: ingest\nfilter: ${JSON.stringify(view.query.get('filter') ?? 'sensors/#')}\norder: topic\nupgrade_qos: true\n`;
   const editor = entryEditor({ list: consumers, file, written, example, signal: view.signal, layout: {}, changed: test.clear });
   return h('div', { class: 'split even' }, editor.card({
-    save: h('button', { type: 'button', class: 'main', onclick: () => editor.save() }, 'Save'),
     hint: ['Workers subscribe to $share/NAME/FILTER. The manual explains ', manual('consumers.html', 'order, limits and dead letters'), '.'],
   }), test.card(editor.current));
 });
@@ -114,6 +113,6 @@ function testCard(list, replaces, action, about) {
     },
     /** @param {() => Promise<string>} text */
     card: (text) => h('section', { class: 'card', 'aria-label': 'Test' },
-      h('div', { class: 'bar' }, h('h2', {}, 'Test'), h('button', { type: 'button', onclick: () => run(text()) }, action)), h('p', { class: 'quiet' }, about), result),
+      h('div', { class: 'bar' }, h('h2', {}, 'Test'), h('button', { type: 'button', onclick: () => { run(text()); } }, action)), h('p', { class: 'quiet' }, about), result),
   };
 }

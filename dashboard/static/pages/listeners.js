@@ -105,9 +105,11 @@ export async function editListener(old) {
     tls.show(encrypted.includes(protocol.value));
   }
 
+  /** Fills in what suits the protocol, unless the user has typed something else. */
   function suggest() {
-    if (!old) [, address.value = '', name.value = ''] = protocols[protocol.value] ?? [];
-    while (!old && listeners.some((l) => l.address.endsWith(address.value))) address.value = `:${Number(address.value.slice(1)) + 1}`;
+    let [, port = '', id = ''] = protocols[protocol.value] ?? [];
+    while (port && listeners.some((l) => l.address.endsWith(port))) port = `:${Number(port.slice(1)) + 1}`;
+    if (!old) [address.defaultValue, name.defaultValue] = [port, id]; // an edited field ignores its default
     if (!old?.certificate) tls.verify.value = protocol.value === 'wss' ? '' : 'optional'; // browsers fail if a WebSocket server asks for a certificate
     update();
   }

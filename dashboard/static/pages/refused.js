@@ -47,7 +47,7 @@ export function refusedCard({ may, signal }, name, refresh) {
     /** @param {() => unknown} f */
     const closing = (f) => () => {
       put(detail);
-      f();
+      return f();
     };
     const close = h('button', { type: 'button', onclick: () => put(detail) }, 'Close');
     put(detail,

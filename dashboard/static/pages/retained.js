@@ -31,16 +31,15 @@ export function retained({ root, query, signal, may }) {
   const table = new Table({ label: 'Retained messages', key: (/** @type {API.Received} */ m) => m.topic, columns: columns(may('admin'), () => refresh()) });
   const pages = pager(() => refresh());
   put(root, h('h1', {}, 'Retained messages'),
-    h('form', {
-      class: 'bar', onsubmit: (/** @type {Event} */ event) => {
-        event.preventDefault();
-        pages.reset();
-        remember({ filter: filter.value });
-        refresh();
-      },
-    }, filter, h('button', {}, 'Search'), may('admin') && all),
+    h('form', { class: 'bar', onsubmit: search, oninput: search }, filter, h('button', {}, 'Search'), may('admin') && all),
     wrong, table.element, pages.element,
     h('p', { class: 'quiet' }, 'For messages that are scheduled to be published later, see ', h('a', { href: to(['delayed']) }, 'delayed messages'), '.'));
+
+  function search() {
+    pages.reset();
+    remember({ filter: filter.value });
+    refresh();
+  }
 
   const refresh = every(5000, signal, async () => {
     const wanted = filter.value;
@@ -71,7 +70,6 @@ export function retained({ root, query, signal, may }) {
     if (!sure) return;
     let deleted = 0;
     let cursor = '';
-    all.disabled = true;
     await attempt(async () => {
       do {
         const done = await send('DELETE', 'retained', { query: { filter: chosen, cursor, limit: 1000 } });
@@ -81,7 +79,6 @@ export function retained({ root, query, signal, may }) {
       } while (cursor && !signal.aborted);
       return `${counted(deleted, 'retained message')} deleted.`;
     });
-    all.disabled = false;
     all.textContent = 'Delete all matching';
     pages.reset();
     refresh();

@@ -7,7 +7,7 @@ import { entryEditor, entryPage } from '../editor.js';
 import { to } from '../route.js';
 
 /** @type {import('../editor.js').List} */
-const list = { noun: 'Rule', key: 'rules', page: 'rules', title: 'Rules', deletion: 'messages queued for its targets will not be delivered' };
+const list = { noun: 'Rule', key: 'rules', page: 'rules', title: 'Rules', selected: (name) => to(['rules'], { rule: name }), deletion: 'messages queued for its targets will not be delivered' };
 
 /** @param {string} filter */
 const example = (filter) => `name: hot
@@ -20,10 +20,10 @@ to:
 
 /**
  * A menu of the manual's recipes.
- * @param {(text: string) => Promise<boolean>} replace
+ * @param {ReturnType<typeof entryEditor>} editor
  * @param {URLSearchParams} query may name a recipe to start with, and a filter to use in it
  */
-function recipeMenu(replace, query) {
+function recipeMenu({ replace, restored }, query) {
   const menu = h('select', {}, h('option', { value: '' }, 'Select a recipe…'));
   const filter = query.get('filter');
   async function choose() {
@@ -33,6 +33,7 @@ function recipeMenu(replace, query) {
   menu.addEventListener('change', choose);
   request('GET', 'docs/rule-recipes.json').then((/** @type {{group: string, title: string, text: string}[]} */ all) => {
     for (const label of new Set(all.map((r) => r.group))) menu.append(h('optgroup', { label }, all.filter((r) => r.group === label).map((r) => h('option', { value: r.text }, r.title))));
+    if (restored) return;
     menu.value = all.find((r) => r.text.startsWith(`name: ${query.get('recipe')}\n`))?.text ?? '';
     choose();
   }, () => { menu.disabled = true; });
@@ -47,15 +48,11 @@ export const rule = (view) => entryPage(view, list, (file, written) => {
   });
   const trial = tryDraft(editor.text, signal);
   return h('div', { class: 'split even' }, editor.card({
-    above: !written && recipeMenu(editor.replace, query),
+    above: !written && recipeMenu(editor, query),
     below: trial.mistakes,
-    save: [
-      h('button', { type: 'button', class: 'main', onclick: () => editor.save(written?.enabled ? {} : { enabled: true }) }, written?.enabled ? 'Save' : 'Save and enable'),
-      !written?.enabled && h('button', { type: 'button', onclick: () => editor.save({ enabled: false }) }, 'Save as disabled'),
-    ],
     hint: ['To be notified, add ', h('code', {}, '- {alarm: "TEXT"}'), ' under ', h('code', {}, 'to'), '; the alarm lasts until a message no longer meets the condition. ',
       'To call a URL or write to a database, ', h('a', { href: to(['bridge']) }, 'create a bridge'), ' without filters, and add ', h('code', {}, '- bridge: NAME'), ' under ', h('code', {}, 'to'), '. ',
       'See the manual for ', h('a', { href: 'docs/rule-recipes.html', target: 'linnet-manual' }, 'recipes'), ' with sample traffic, and for the ',
       h('a', { href: 'docs/rule-reference.html#expressions', target: 'linnet-manual' }, 'expression syntax'), '.'],
-  }), trial.element);
+  }, written?.enabled ? undefined : [['Save and enable', { enabled: true }], ['Save as disabled', { enabled: false }]]), trial.element);
 });

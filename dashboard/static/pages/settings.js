@@ -30,7 +30,7 @@ export function settings({ root, rest, query, signal }) {
   put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Settings'), h('a', { class: 'button', href: to(['audit']) }, 'Who changed what')), off,
     h('nav', { class: 'tabs', 'aria-label': 'Settings' }, Object.entries(tabs).map(([name, title]) => h('a', { href: to(['settings', name]), 'aria-current': name === tab && 'true' }, title))),
     tab === 'all' ? values.element : tab === 'stored' ? stored.element : tab === 'differences' ? differences.elements
-      : tab === 'listeners' ? [listenersCard(signal), remoteDashboardCard()] : settingsForm(tab, query.get('key') ?? ''));
+      : tab === 'listeners' ? [listenersCard(signal), remoteDashboardCard()] : settingsForm(tab, query.get('key') ?? '', signal));
 }
 
 /** @param {() => void} changed */

@@ -1,7 +1,7 @@
 // The page of one tenant: its usage and quotas. For a login that is confined to the tenant, it is the overview.
 
 import { APIError, every, get, send } from '../api.js';
-import { ask, attempt } from '../dialog.js';
+import { ask, askAndSave, attempt } from '../dialog.js';
 import { h, put, say } from '../dom.js';
 import { bytes, counted, date, visible } from '../format.js';
 import { to } from '../route.js';
@@ -74,9 +74,10 @@ function rateMeter() {
 async function editQuotas(name) {
   const [found, all] = await Promise.all([get(pathOf(name)), get('tenants', { limit: 1 })]);
   const fields = quotaFields(found.quota, all.default_quota ?? {});
-  if (!await ask(`Quotas for ${name}`, fields.element, 'Save', 'main')) return undefined;
-  await send('PATCH', pathOf(name), { body: { quota: fields.changes() } });
-  return 'Saved.';
+  await askAndSave(`Quotas for ${name}`, fields.element, async () => {
+    await send('PATCH', pathOf(name), { body: { quota: fields.changes() } });
+    return 'Saved.';
+  });
 }
 
 /** @param {string} name */

@@ -1,13 +1,13 @@
 // The Tenants page: all tenants with their usage, and the dialog that creates one.
 
 import { APIError, every, get, send } from '../api.js';
-import { ask } from '../dialog.js';
+import { ask, askAndSave } from '../dialog.js';
 import { h, put, say } from '../dom.js';
 import { count, counted } from '../format.js';
 import { remember, to } from '../route.js';
 import { pager, Table } from '../table.js';
 import { amount, nearlyFull, quotaFields, share } from '../tenants/quotas.js';
-import { errorText, verbatim } from '../users/fields.js';
+import { verbatim } from '../users/fields.js';
 
 /** @typedef {import('../tenants/quotas.js').Tenant} Tenant */
 /** @typedef {import('../table.js').Column<Tenant>} Column */
@@ -58,24 +58,18 @@ export function tenants({ root, query, signal, may }) {
   });
 }
 
-/** Asks for a new tenant and creates it. After an error, the dialog reopens. @param {Record<string, number>} defaults */
+/** Asks for a new tenant and creates it. @param {Record<string, number>} defaults */
 async function create(defaults) {
   const name = h('input', { required: true, ...verbatim });
   const quotas = quotaFields({}, defaults);
-  const problem = h('div', { role: 'alert' });
   const fields = h('div', { class: 'stack' }, h('label', {}, 'Name', name, h('small', {}, 'The first level of the tenant’s topics. It cannot be changed later.')),
-    h('details', {}, h('summary', {}, 'Quotas'), quotas.element), problem);
+    h('details', {}, h('summary', {}, 'Quotas'), quotas.element));
   const post = (/** @type {boolean} */ adopt) => send('POST', 'tenants', { body: { name: name.value, quota: quotas.changes(), adopt } });
   const confirmAdoption = async (/** @type {unknown} */ err) => {
     if (!(err instanceof APIError) || err.status !== 428) throw err;
     const warning = `Topics under ${name.value}/ are in use. The tenant will be able to read and change their messages, and deleting it will delete them.`;
-    return await ask('Give existing topics to this tenant?', warning, 'Create anyway') && post(true);
+    if (!await ask('Give existing topics to this tenant?', warning, 'Create anyway')) throw new Error('Nothing was changed.');
+    return post(true);
   };
-  while (await ask('Create tenant', fields, 'Create', 'main')) {
-    put(problem);
-    if (await post(false).catch(confirmAdoption).catch((err) => { put(problem, errorText(err)); })) {
-      location.hash = to(['tenant', name.value]);
-      return;
-    }
-  }
+  if (await askAndSave('Create tenant', fields, async () => { await post(false).catch(confirmAdoption); }, 'Create')) location.hash = to(['tenant', name.value]);
 }

@@ -13,7 +13,7 @@ const typingPause = 250; // in milliseconds
 
 /** @param {import('../main.js').View} view */
 export function topics({ root, query, signal, may }) {
-  const tree = new Tree(select, () => refresh());
+  const tree = new Tree((topic) => select(topic), () => refresh());
   let typing = 0;
   let searching = new AbortController();
   const search = h('input', {
@@ -29,12 +29,7 @@ export function topics({ root, query, signal, may }) {
   const back = h('button', { type: 'button', class: 'back', onclick: leave }, '← All topics');
   const both = h('div', { class: 'split browser' }, tree.table.element, detail);
   put(root, h('h1', {}, 'Topics'),
-    h('form', {
-      class: 'bar', role: 'search', onsubmit: (/** @type {Event} */ event) => {
-        event.preventDefault();
-        find();
-      },
-    }, search, watch, note),
+    h('form', { class: 'bar', role: 'search', onsubmit: find }, search, watch, note),
     both);
 
   function find() {
@@ -45,21 +40,27 @@ export function topics({ root, query, signal, may }) {
     watch.disabled = !search.value;
     say(note, search.value && 'Searching…');
     if (back.checkVisibility()) select(''); // on a phone, the topic would hide the results
-    remember({ topic: tree.selected, search: search.value });
+    rememberAll();
     refresh();
   }
 
   /** @type {AbortController | undefined} */
   let watching;
-  /** @param {string} topic */
-  function select(topic) {
-    remember({ topic, search: search.value });
+  let field = '';
+  /** @param {string} [chosen] the field of the selected topic's charts */
+  function rememberAll(chosen = field) {
+    remember({ topic: tree.selected, search: search.value, field: field = chosen });
+  }
+
+  /** @param {string} topic @param {string} [plotted] */
+  function select(topic, plotted = '') {
     tree.select(topic);
+    rememberAll(plotted);
     if (watching) tree.draw(); // at first, nothing is loaded
     refresh();
     watching?.abort();
     watching = new AbortController();
-    put(detail, topic ? [back, watchTopic(topic, AbortSignal.any([watching.signal, signal]), may)] : null);
+    put(detail, topic ? [back, watchTopic(topic, AbortSignal.any([watching.signal, signal]), may, plotted, rememberAll)] : null);
     both.classList.toggle('opened', topic !== '');
     detail.scrollTop = 0;
     if (!back.checkVisibility()) return;
@@ -103,5 +104,5 @@ export function topics({ root, query, signal, may }) {
       say(note, err instanceof Error ? err.message : String(err));
     }
   });
-  select(query.get('topic') ?? '');
+  select(query.get('topic') ?? '', query.get('field') ?? '');
 }

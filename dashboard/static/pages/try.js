@@ -1,9 +1,11 @@
 // The Test client page: subscribe, publish, and see which subscriptions matched.
 
-import { getSubscriptions, send } from '../api.js';
+import { connection, getSubscriptions, reconnectDelay, send } from '../api.js';
 import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { count, counted, now, timeOfDay, visible } from '../format.js';
+import { payloadFields } from '../forms/bytes.js';
+import { gapItem, gapText } from '../messages.js';
 import { oneLine, PayloadView } from '../payload.js';
 import { to, toClient } from '../route.js';
 import { Trial } from '../trial.js';
@@ -12,14 +14,9 @@ import { tenancy } from '../tenants/tenancy.js';
 const remembered = 10;
 const shown = 100;
 
-/** @returns {API.Received[]} previously published messages, newest first */
-function history() {
-  try {
-    return JSON.parse(sessionStorage.getItem('published') ?? '[]');
-  } catch {
-    return [];
-  }
-}
+/** @type {API.Received[]} the messages that this login has published, newest first */
+let history = [];
+connection.addEventListener('logged-out', () => { history = []; });
 
 /** @param {import('../main.js').View} view */
 export function tryOut({ root, query, signal, may }) {
@@ -31,8 +28,18 @@ export function tryOut({ root, query, signal, may }) {
     return;
   }
   const received = receiver();
+  /** @type {{since: number, reason: string} | undefined} while subscriptions are interrupted */
+  let cut;
+  const resume = () => signal.aborted || trial.resubscribe().then(() => {
+    if (cut) received.gap(gapText(cut));
+    cut = undefined;
+  }, (err) => trial.socket && received.say(err.message)); // without a connection, it is tried again
+  /** @type {Trial} */
   const trial = new Trial(received.add, (reason) => {
-    if (!signal.aborted) received.end(`Disconnected: ${reason}.`);
+    if (signal.aborted || trial.subscriptions.size === 0) return;
+    cut ??= { since: now(), reason };
+    received.say(`Interrupted: ${reason}. Reconnecting…`);
+    setTimeout(resume, reconnectDelay);
   });
   signal.addEventListener('abort', () => trial.close(), { once: true });
   put(root, h('h1', {}, 'Test client'),
@@ -62,16 +69,17 @@ function receiver() {
     filters,
     /** @param {string} text */
     say(text) { state.textContent = text; },
-    /** @param {string} why */
-    end(why) {
-      put(filters);
-      state.textContent = why;
+    /** @param {string} text */
+    gap(text) {
+      waiting.push(gapItem(text));
+      draw();
     },
     /** @param {API.Received & {skipped?: number}} m */
     add(m) {
       total += 1 + (m.skipped ?? 0);
       if (waiting.length === 0) requestAnimationFrame(draw);
-      if (waiting.length === shown) waiting.shift(); // nothing is drawn while the page is hidden
+      waiting = waiting.slice(-shown); // nothing is drawn while the page is hidden
+      if (m.skipped) waiting.push(gapItem(`${counted(m.skipped, 'message')} skipped.`));
       waiting.push(h('li', {}, h('button', {
         type: 'button', class: 'plain', onclick: () => {
           payload.element.hidden = false;
@@ -94,13 +102,12 @@ function subscriber(first, trial, received) {
   const handling = h('select', {}, ['Always send', 'Send if subscription is new', 'Do not send'].map((text, n) => h('option', { value: n }, text)));
   const noLocal = h('input', { type: 'checkbox' });
   const asPublished = h('input', { type: 'checkbox' });
-  const submit = (/** @type {Event} */ event) => {
-    event.preventDefault();
+  const submit = () => {
     const wanted = filter.value;
-    attempt(async () => {
-      const done = await trial.ask({ subscribe: { filter: wanted, qos: Number(qos.value), retain_handling: Number(handling.value), no_local: noLocal.checked, retain_as_published: asPublished.checked } });
+    return attempt(async () => {
+      const done = await trial.subscribe({ filter: wanted, qos: Number(qos.value), retain_handling: Number(handling.value), no_local: noLocal.checked, retain_as_published: asPublished.checked });
       const end = h('button', { type: 'button', class: 'plain', 'aria-label': `Unsubscribe from ${wanted}`, onclick: () => attempt(async () => {
-        await trial.ask({ unsubscribe: wanted });
+        await trial.unsubscribe(wanted);
         entry.remove();
       }) }, 'Unsubscribe');
       const entry = h('li', { 'data-filter': wanted }, h('span', { class: 'id' }, visible(wanted)), ` ${done.reason}`, end);
@@ -122,11 +129,10 @@ function subscriber(first, trial, received) {
  * @param {boolean} looks whether the login may see the matching subscriptions
  */
 function publisher(first, publish, looks) {
-  const last = history()[0];
+  const payload = payloadFields();
   const input = (/** @type {import('../dom.js').Attributes} */ attributes = {}) => h('input', { autocapitalize: 'none', spellcheck: 'false', ...attributes });
   const fields = {
     topic: input({ required: true, placeholder: 'home/kitchen/light' }),
-    payload: h('textarea', { rows: 4, spellcheck: 'false' }),
     qos: h('select', {}, [0, 1, 2].map((n) => h('option', { value: n }, String(n)))),
     retain: input({ type: 'checkbox' }),
     expiry: input({ type: 'number', min: 0, max: 4294967295 }),
@@ -142,7 +148,7 @@ function publisher(first, publish, looks) {
   /** @param {API.Received} m */
   function load(m) {
     fields.topic.value = m.topic;
-    fields.payload.value = m.payload ?? '';
+    payload.load(m);
     fields.qos.value = String(m.qos ?? 0);
     fields.retain.checked = m.retain ?? false;
     fields.expiry.value = String(m.message_expiry_interval ?? '');
@@ -153,10 +159,9 @@ function publisher(first, publish, looks) {
     fields.user.value = (m.user_properties ?? []).map((p) => `${p.key}: ${p.value}`).join('\n');
   }
 
-  /** @returns {API.Received} */
-  function message() {
+  async function message() {
     /** @type {API.Received} */
-    const m = { topic: fields.topic.value, payload: fields.payload.value, qos: Number(fields.qos.value), retain: fields.retain.checked };
+    const m = { topic: fields.topic.value, ...await payload.read(), qos: Number(fields.qos.value), retain: fields.retain.checked };
     if (fields.expiry.value) m.message_expiry_interval = Number(fields.expiry.value);
     if (fields.contentType.value) m.content_type = fields.contentType.value;
     if (fields.responseTopic.value) m.response_topic = fields.responseTopic.value;
@@ -170,18 +175,14 @@ function publisher(first, publish, looks) {
     return m;
   }
 
-  /** @param {Event} event */
-  function submit(event) {
-    event.preventDefault();
-    attempt(async () => {
-      const m = message();
-      await publish(m);
-      const others = history().filter((old) => JSON.stringify(old) !== JSON.stringify(m));
-      sessionStorage.setItem('published', JSON.stringify([m, ...others].slice(0, remembered)));
-      showEarlier();
-      await showOutcome(m);
-    });
-  }
+  const submit = () => attempt(async () => {
+    put(outcome);
+    const m = await message();
+    await publish(m);
+    history = [m, ...history.filter((old) => JSON.stringify(old) !== JSON.stringify(m))].slice(0, remembered);
+    showEarlier();
+    await showOutcome(m);
+  });
 
   /** @param {API.Received} m */
   async function showOutcome(m) {
@@ -197,17 +198,16 @@ function publisher(first, publish, looks) {
   }
 
   function showEarlier() {
-    const list = history();
-    put(earlier, list.length > 0 && [h('h2', {}, 'Recently published'), h('ul', { class: 'history' }, list.map((m) => h('li', {},
+    put(earlier, history.length > 0 && [h('h2', {}, 'Recently published'), h('ul', { class: 'history' }, history.map((m) => h('li', {},
       h('button', { type: 'button', class: 'plain', title: 'Load into the form', onclick: () => load(m) }, h('span', { class: 'id' }, visible(m.topic)), oneLine(m)))))]);
   }
 
-  if (last) load(last);
-  if (first) fields.topic.value = first;
+  if (first) fields.topic.value = first; // without the payload and flags of another topic's message
+  else if (history[0]) load(history[0]);
   showEarlier();
   return h('section', { class: 'card' }, h('h2', {}, 'Publish'),
     h('form', { class: 'stack', onsubmit: submit },
-      h('label', {}, 'Topic', fields.topic), h('label', {}, 'Message', fields.payload),
+      h('label', {}, 'Topic', fields.topic), payload.parts,
       h('div', { class: 'bar' }, h('label', { class: 'check' }, 'QoS', fields.qos), h('label', { class: 'check' }, fields.retain, 'Retain'), h('button', { class: 'main' }, 'Publish')),
       h('details', {}, h('summary', {}, 'MQTT 5.0 properties'), h('div', { class: 'form' },
         h('label', {}, 'Message expiry (seconds)', fields.expiry), h('label', {}, 'Content type', fields.contentType),

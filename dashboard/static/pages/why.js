@@ -2,7 +2,7 @@
 
 import { get } from '../api.js';
 import { h, put } from '../dom.js';
-import { visible } from '../format.js';
+import { localTimes, visible } from '../format.js';
 import { remember, to, toClient } from '../route.js';
 
 /** @type {Record<string, [string, string]>} */
@@ -41,20 +41,15 @@ export function why({ root, query, signal, may }) {
         h('div', { class: 'state' }, h('p', { class: kind }, text)),
         h('ul', { class: 'findings' }, found.findings.map((/** @type {API.Finding} */ f) => (
           h('li', { class: f.warning ? 'warn' : f.ok ? 'good' : 'bad' },
-            h('b', {}, f.warning ? '! ' : f.ok ? '✓ ' : '✗ ', names[f.check] ?? f.check), h('span', {}, visible(f.text)), f.ok ? null : mend(f, asked, may('admin')))))));
+            h('b', {}, f.warning ? '! ' : f.ok ? '✓ ' : '✗ ', names[f.check] ?? f.check), h('span', {}, visible(localTimes(f.text))), f.ok ? null : mend(f, asked, may('admin')))))));
     } catch (err) {
       if (!signal.aborted) put(answer, h('p', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
     }
   }
   put(root, h('h1', {}, 'Diagnose delivery'),
-    h('form', {
-      class: 'card form', onsubmit: (/** @type {Event} */ event) => {
-        event.preventDefault();
-        find();
-      },
-    },
-    h('label', {}, 'Subscriber client ID', client), h('label', {}, 'Topic', topic),
-    h('label', {}, 'Publisher client ID', publisher), h('label', {}, 'QoS', qos), h('button', { class: 'main' }, 'Check delivery')),
+    h('form', { class: 'card form', onsubmit: () => { find(); } },
+      h('label', {}, 'Subscriber client ID', client), h('label', {}, 'Topic', topic),
+      h('label', {}, 'Publisher client ID', publisher), h('label', {}, 'QoS', qos), h('button', { class: 'main' }, 'Check delivery')),
     answer);
   if (topic.value) find();
   else topic.focus();

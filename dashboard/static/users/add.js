@@ -1,14 +1,14 @@
 // The dialogs that add users, groups and roles.
 
-import { ask } from '../dialog.js';
-import { h, put } from '../dom.js';
+import { askAndSave } from '../dialog.js';
+import { h } from '../dom.js';
 import { newPassword } from './account.js';
 import { create, createFirst } from './database.js';
-import { errorText, verbatim } from './fields.js';
+import { verbatim } from './fields.js';
 import { tenancy, withTenants } from '../tenants/tenancy.js';
 
 /**
- * Asks for a new entry and creates it. After an error, the dialog reopens with the same input.
+ * Asks for a new entry and creates it.
  * @param {import('./database.js').Kind} kind
  * @param {boolean} first whether this user enables the database
  * @param {boolean} byCertificate whether the user logs in only with a certificate
@@ -18,20 +18,15 @@ export async function add(kind, first = false, byCertificate = false) {
   const name = h('input', { required: true, ...verbatim });
   const user = kind === 'user' ? userFields(first, byCertificate) : undefined;
   const suffix = tenancy.own && `@${tenancy.own}`; // the API requires it
-  const problem = h('div', { role: 'alert' });
-  const fields = h('div', { class: 'stack' }, h('label', {}, user ? 'Username' : 'Name', name, suffix && h('small', {}, `${suffix} is appended to it.`)), user?.parts,
-    first && h('p', { class: 'warn' }, 'This enables the user database. Anonymous clients lose their access, even on localhost, so give them a login.'), problem);
-  while (await ask(`Add ${kind}`, fields, 'Add', 'main')) {
+  const added = await askAndSave(`Add ${kind}`, [
+    h('label', {}, user ? 'Username' : 'Name', name, suffix && h('small', {}, `${suffix} is appended to it.`)), ...user?.parts ?? [],
+    first && h('p', { class: 'warn' }, 'This enables the user database. Anonymous clients lose their access, even on localhost, so give them a login.'),
+  ], async () => {
     if (!name.value.endsWith(suffix)) name.value += suffix;
-    try {
-      const entry = user ? { username: name.value, ...user.read() } : { name: name.value };
-      await (first ? createFirst(entry) : create(kind, entry));
-      return name.value;
-    } catch (err) {
-      put(problem, errorText(err));
-    }
-  }
-  return '';
+    const entry = user ? { username: name.value, ...user.read() } : { name: name.value };
+    await (first ? createFirst(entry) : create(kind, entry));
+  }, 'Add');
+  return added ? name.value : '';
 }
 
 /** The credentials and permissions of a new user. read_only grants nothing, so the user also gets a rule. @param {boolean} first @param {boolean} byCertificate */

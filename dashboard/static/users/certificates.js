@@ -1,9 +1,9 @@
 // A user's certificates from the broker's CA: listing, issuing and revoking them.
 
 import { get, send } from '../api.js';
-import { ask, attempt } from '../dialog.js';
-import { h, put } from '../dom.js';
-import { date, formError, now, visible } from '../format.js';
+import { ask, askAndSave, attempt } from '../dialog.js';
+import { h } from '../dom.js';
+import { date, now, visible } from '../format.js';
 import { Table } from '../table.js';
 import { verbatim } from './fields.js';
 
@@ -27,23 +27,16 @@ function deliver({ username, certificate, private_key: key, ca_certificate: ca, 
   dialog.showModal();
 }
 
-/** Asks how to issue a certificate, and offers its files. @param {string} username */
-export async function issueCertificate(username) {
+/** Asks how to issue a certificate, offers its files, and resolves to whether it was issued. @param {string} username */
+export function issueCertificate(username) {
   const days = h('input', { type: 'number', min: 1, max: 36500, placeholder: 'As long as the CA' });
   const csr = h('textarea', { ...verbatim, rows: 3, placeholder: '-----BEGIN CERTIFICATE REQUEST-----' });
   const rsa = h('input', { type: 'checkbox' });
-  const problem = h('p', { class: 'bad', role: 'alert' });
-  const fields = h('div', { class: 'stack' }, h('p', {}, `The device logs in as ${visible(username)}, without a password.`), h('label', {}, 'Validity in days', days),
+  return askAndSave('Issue certificate', [
+    h('p', {}, `The device logs in as ${visible(username)}, without a password.`), h('label', {}, 'Validity in days', days),
     h('label', {}, 'Signing request (optional)', csr, h('small', {}, 'With a CSR, the device keeps its own private key. Otherwise, the broker generates one.')),
-    h('label', { class: 'check' }, rsa, 'RSA key, for devices without ECDSA'), problem);
-  while (await ask('Issue certificate', fields, 'Issue', 'main')) {
-    try {
-      return deliver(await send('POST', 'certificates', { body: { username, ...days.value && { days: days.valueAsNumber }, rsa: rsa.checked, csr: csr.value.trim() } }));
-    } catch (err) {
-      put(problem, formError(err));
-    }
-  }
-  return undefined;
+    h('label', { class: 'check' }, rsa, 'RSA key, for devices without ECDSA'),
+  ], async () => deliver(await send('POST', 'certificates', { body: { username, ...days.value && { days: days.valueAsNumber }, rsa: rsa.checked, csr: csr.value.trim() } })), 'Issue');
 }
 
 /**
@@ -68,7 +61,7 @@ export function certificatesCard(username, changed) {
   }));
   table.element.classList.add('dense');
   const card = h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Device certificates'),
-    h('button', { type: 'button', onclick: () => issueCertificate(username).then(changed) }, 'Issue certificate')), table.element);
+    h('button', { type: 'button', onclick: () => issueCertificate(username).then((issued) => issued && changed()) }, 'Issue certificate')), table.element);
   get('certificates', { username }).then(({ certificates }) => table.update(certificates, 'None from the broker’s CA.'), () => card.remove()); // an embedded broker has no CA
   return card;
 }

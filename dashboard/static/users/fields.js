@@ -2,6 +2,7 @@
 // values that a field cannot hold, such as line breaks, are preserved. An empty field removes the property.
 
 import { h } from '../dom.js';
+import { TimeField } from '../time.js';
 
 /** @typedef {import('../dom.js').Attributes} Attributes */
 
@@ -47,12 +48,8 @@ export function choiceField(object, key, options, attributes = {}) {
 
 /** A field for the expiry, in the browser's time zone. @param {{expires?: string}} object */
 export function expiryField(object) {
-  const field = h('input', { type: 'datetime-local', max: '9999-12-31T23:59' });
-  if (object.expires) {
-    const at = new Date(object.expires);
-    field.value = new Date(at.getTime() - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
-  }
-  return bind(field, object, 'expires', (f) => (f.value && f.validity.valid ? new Date(f.value).toISOString() : ''));
+  const time = new TimeField({ value: object.expires, placeholder: 'Never' }, 'future');
+  return bind(time.input, object, 'expires', () => time.value);
 }
 
 /** Reports a change that a button has made to the enclosing form. @param {Element} element */
@@ -60,9 +57,3 @@ export const edited = (element) => element.dispatchEvent(new Event('input', { bu
 
 /** @param {unknown} err */
 export const errorText = (err) => h('p', { class: 'bad' }, err instanceof Error ? err.message : String(err));
-
-/** Returns a submit listener that stays on the page. @param {() => unknown} f */
-export const submitting = (f) => (/** @type {Event} */ event) => {
-  event.preventDefault();
-  f();
-};

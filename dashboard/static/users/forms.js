@@ -1,6 +1,7 @@
 // The fields of users, groups, roles and the settings.
 
 import { h } from '../dom.js';
+import { date } from '../format.js';
 import { to } from '../route.js';
 import { aclEditor } from './acl.js';
 import { checkbox, choiceField, expiryField, textField } from './fields.js';
@@ -24,7 +25,7 @@ export const forms = {
       h('div', { class: 'form' }, password),
       h('p', { class: 'quiet' }, user.has_password ? 'Changing the password disconnects the clients that logged in with the old one.'
         : 'This user has no password, and must be authenticated by a certificate or by another backend.'),
-      user.old_password_until && h('p', { class: 'quiet' }, `The previous password is valid until ${new Date(user.old_password_until).toLocaleString()}, or until the password is changed again.`),
+      user.old_password_until && h('p', { class: 'quiet' }, `The previous password is valid until ${date(user.old_password_until)}, or until the password is changed again.`),
       h('div', { class: 'form' }, checkbox(user, 'disabled', 'Disabled'), checkbox(user, 'read_only', 'Read-only (cannot publish)'))),
     aclEditor(user), ...tenancy.own ? [] : [linksEditor(user, 'role'), linksEditor(user, 'group')],
   ],

@@ -30,7 +30,7 @@ async function choose(kind) {
     search({ search: text.value }, typingDelay);
   });
   search({});
-  const chosen = await ask(`Select a ${kind}`, h('div', { class: 'stack' }, h('label', {}, 'Search', text), h('label', {}, 'Name', names), note, status), 'Select', 'main');
+  const chosen = await ask(`Select a ${kind}`, [h('label', {}, 'Search', text), h('label', {}, 'Name', names), note, status], 'Select', 'main');
   closed.abort();
   return chosen ? names.value : '';
 }

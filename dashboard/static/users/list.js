@@ -7,7 +7,7 @@ import { remember, to } from '../route.js';
 import { pager, Table } from '../table.js';
 import { add } from './add.js';
 import { nameOf, read, replace, toEntry } from './database.js';
-import { submitting, verbatim } from './fields.js';
+import { verbatim } from './fields.js';
 import { linkTo } from './links.js';
 import { searcher, typingDelay } from './search.js';
 import { tenancy, withTenants } from '../tenants/tenancy.js';
@@ -61,7 +61,7 @@ export function list(kind, { query, signal }) {
   }
   load();
   return [
-    h('form', { class: 'bar', onsubmit: submitting(restart), oninput: () => restart(typingDelay) },
+    h('form', { class: 'bar', onsubmit: () => restart(), oninput: () => restart(typingDelay) },
       text, mode, kind === 'user' && withTenants(h('label', { class: 'check' }, 'Tenant', tenant)), h('button', { type: 'button', class: 'main', onclick: addOne }, `Add ${kind}`), status),
     (role || group) && h('p', {}, group ? ['Members of ', linkTo('group', group)] : ['Directly assigned the role ', linkTo('role', role)], '. ', h('a', { href: to(['users', `${kind}s`]) }, 'Show all')),
     table.element, pages.element,

@@ -51,7 +51,7 @@ async function readmit(selected) {
       h('p', {}, `${counted(missing.size, 'user')} will be added again, with only the permissions that you enter here.`),
       !tenancy.own && h('label', {}, 'Role', role), h('label', {}, 'Topic filter', topic, h('small', {}, 'For publishing and subscribing. %u is the username.'))],
     !enabled && h('p', { class: 'warn' }, 'This enables the user database. Anonymous clients lose their access.'));
-  await askAndSave(`Readmit ${counted(selected.length, 'certificate')}?`, [fields], async () => {
+  await askAndSave(`Readmit ${counted(selected.length, 'certificate')}?`, fields, async () => {
     let failure = '';
     for (const c of pending) await readmitOne(c).then(() => pending.delete(c), (err) => { failure ||= `${visible(c.username)}: ${formError(err)}`; });
     if (failure) throw new Error(`${pending.size} of ${selected.length} not readmitted. ${failure}`);

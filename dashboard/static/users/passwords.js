@@ -1,7 +1,7 @@
 // The users of the password file.
 
 import { APIError, every, get, send } from '../api.js';
-import { ask, attempt } from '../dialog.js';
+import { ask, askAndSave, attempt } from '../dialog.js';
 import { h } from '../dom.js';
 import { visible } from '../format.js';
 import { Table } from '../table.js';
@@ -16,7 +16,7 @@ export function passwordFile({ signal }) {
   const edit = (method, user, below, body) => send(method, `users/${encodeURIComponent(user.username)}${below}`, { body, headers: { 'If-Match': user.etag ?? '*' } }).finally(refresh);
   const remove = async (/** @type {API.User} */ user) => {
     if (!await ask('Delete this user?', `${visible(user.username)} will no longer be able to log in. Its sessions and their queued messages will be deleted.`, 'Delete')) return;
-    attempt(async () => {
+    await attempt(async () => {
       await edit('DELETE', user, '');
       return 'Deleted.';
     });
@@ -24,7 +24,7 @@ export function passwordFile({ signal }) {
   const ban = async (/** @type {API.User} */ user) => {
     const text = `${visible(user.username)} is defined in ${visible(user.defined_in ?? '')}, so only an edit of that file deletes it. A ban disconnects the user and locks it out at once.`;
     if (!await ask('Ban this user?', text, 'Ban')) return;
-    attempt(async () => {
+    await attempt(async () => {
       await send('POST', 'bans', { body: { username: user.username, reason: `defined in ${user.defined_in}` } });
       return 'Banned.';
     });
@@ -45,16 +45,14 @@ export function passwordFile({ signal }) {
       },
     ],
   }));
-  const change = async (/** @type {API.User} */ user) => {
+  const change = (/** @type {API.User} */ user) => {
     const password = newPassword();
-    const text = h('div', { class: 'stack' }, h('p', {}, 'Clients that logged in with the old password will be disconnected.'), password.parts);
-    if (!await ask(`Change the password for ${visible(user.username)}`, text, 'Save', 'main')) return;
-    attempt(async () => {
+    return askAndSave(`Change the password for ${visible(user.username)}`, password.parts, async () => {
       await edit('PUT', user, '/password', { password: password.field.value });
       return `${visible(user.username)} can log in with the new password.`;
     });
   };
-  const add = async () => {
+  const add = () => {
     /** @type {HTMLInputElement} */
     const name = h('input', {
       required: true, autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false',
@@ -64,12 +62,11 @@ export function passwordFile({ signal }) {
     const readOnly = h('input', { type: 'checkbox' });
     const fields = h('div', { class: 'stack' }, h('label', {}, 'Username', name), password.parts, h('label', { class: 'check' }, readOnly, 'Read-only (cannot publish)'),
       h('p', { class: 'quiet' }, 'If the broker has an ACL, the user can access only the topics that it allows.'));
-    if (!await ask('Add user', fields, 'Add', 'main')) return;
-    attempt(async () => {
+    return askAndSave('Add user', fields, async () => {
       await send('POST', 'users', { body: { username: name.value, password: password.field.value, read_only: readOnly.checked } });
       refresh();
       return `User ${visible(name.value)} added.`;
-    });
+    }, 'Add');
   };
   const button = h('button', { type: 'button', hidden: true, onclick: add }, 'Add user');
   /** @type {() => void} */

@@ -4,7 +4,7 @@ import { send } from '../api.js';
 import { h, put } from '../dom.js';
 import { visible } from '../format.js';
 import { nameOf } from './database.js';
-import { checkbox, choiceField, errorText, submitting, textField } from './fields.js';
+import { checkbox, choiceField, errorText, textField } from './fields.js';
 import { refusal } from './list.js';
 
 const decisions = { allow: 'Allowed', deny: 'Denied', pass: 'Denied, because no rule matches' };
@@ -41,7 +41,7 @@ export function tester(kind, entry, validate) {
       if (!signal.aborted) put(result, errorText(err));
     }
   }
-  const element = h('form', { class: 'card beside', onsubmit: submitting(run), oninput: clear },
+  const element = h('form', { class: 'card beside', onsubmit: () => { run(); }, oninput: clear },
     h('h2', {}, 'Test before saving'),
     h('p', { class: 'quiet' }, 'The test includes your unsaved changes. It checks all backends and topic limits.'),
     h('div', { class: 'stack' },

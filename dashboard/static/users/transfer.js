@@ -4,7 +4,7 @@ import { connection, errorFrom } from '../api.js';
 import { ask, notice } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { counted, visible } from '../format.js';
-import { errorText, submitting } from './fields.js';
+import { errorText } from './fields.js';
 import { withTenants } from '../tenants/tenancy.js';
 
 const passwd = 'text/x-passwd';
@@ -58,7 +58,6 @@ export function transfer(signal) {
   const merge = h('input', { type: 'checkbox', checked: true });
   const move = h('input', { type: 'checkbox' });
   const dryRun = h('input', { type: 'checkbox' });
-  const button = h('button', { class: 'main' }, 'Import');
   const result = h('div', { role: 'status' });
   async function start() {
     const file = input.files?.[0];
@@ -67,7 +66,6 @@ export function transfer(signal) {
     if (!file || !dry && !await ask(`Import ${visible(file.name)}?`, `Existing users, groups and roles with the same names will be ${effect}.`, 'Import')) return;
     const progress = h('progress', { 'aria-label': 'Import progress' });
     put(result, progress, ' Importing. Keep this browser tab open.');
-    button.disabled = true;
     try {
       const { created, replaced, changes = [], warnings = [] } = await upload(file, format.value, `merge=${merge.checked}&move_users=${move.checked}&dry_run=${dry}`, progress);
       put(result, h('p', { class: 'good' }, dry ? `Nothing was changed. An import would create ${summary(created)}, and replace ${summary(replaced)}.`
@@ -77,16 +75,15 @@ export function transfer(signal) {
     } catch (err) {
       put(result, errorText(err));
     }
-    button.disabled = false;
     input.value = ''; // a browser cannot read a file that was edited after it was selected
     if (signal.aborted) notice(result.textContent ?? '');
   }
   return [
     h('section', { class: 'card' }, h('h2', {}, 'Import'),
       h('p', { class: 'quiet' }, 'If any line is invalid, nothing is imported. See the manual for the ', h('a', { href: 'docs/users.html#import-and-export', target: 'linnet-manual' }, 'file formats'), '.'),
-      h('form', { class: 'form', onsubmit: submitting(start) }, h('label', {}, 'File', input), h('label', {}, 'Format', format),
+      h('form', { class: 'form', onsubmit: start }, h('label', {}, 'File', input), h('label', {}, 'Format', format),
         h('label', { class: 'check' }, merge, 'Keep fields that the file omits'), withTenants(h('label', { class: 'check' }, move, 'Allow users to change tenants')),
-        h('label', { class: 'check' }, dryRun, 'Dry run'), h('div', {}, button)), result),
+        h('label', { class: 'check' }, dryRun, 'Dry run'), h('div', {}, h('button', { class: 'main' }, 'Import'))), result),
     h('section', { class: 'card' }, h('h2', {}, 'Export'),
       h('p', { class: 'quiet' }, 'An export contains password hashes. Protect it like a password file.'),
       h('div', { class: 'inline' }, h('a', { class: 'button', href: 'api/v1/user-database/export', download: 'users.jsonl' }, 'Download JSON Lines'),
