@@ -187,16 +187,17 @@ func (b *Bridge) beginPriorityReload() {
 	}
 }
 
-// stopPriority stops the priority bridge, and deletes its record if its queue is empty and gets no more messages.
+// stopPriority stops the priority bridge, and deletes its record if it gets no more messages and both queues are empty.
+// Until then, the main queue may hold a retained value that a later one has overtaken.
 func (b *Bridge) stopPriority() {
 	high := b.priority.bridge.Swap(nil)
 	if high == nil {
 		return
 	}
 	_ = high.Stop() // it never fails
-	_, isLoaded := b.collector.Session()
+	main, isLoaded := b.collector.Session()
 	isNeeded := isClosed(b.collector.Stopping()) && hasPriorityTopics(b.current().Target)
-	if s := high.Status(); isLoaded && !isNeeded && s.Waiting == 0 && s.Refused == 0 {
+	if s := high.Status(); isLoaded && !isNeeded && s.Waiting+s.Refused+main.Queued+main.Inflight == 0 {
 		b.recordPriority(nil)
 	}
 }

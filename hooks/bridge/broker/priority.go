@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
@@ -41,9 +42,10 @@ func (t *Target) PriorityLane() bridge.Target { return &t.lane }
 // lane is the target of the priority queue.
 type lane struct {
 	target *Target
-	// These are nil without a priority queue. They are set before the Target is opened.
+	// These are zero without a priority queue. They are set before the Target is opened.
 	link    bridge.Link
 	offline bridge.OfflineState
+	opened  time.Time
 
 	// Guarded by Target.mu.
 	waiting int // the number of blocked Send calls
@@ -76,7 +78,7 @@ func (l *lane) OfflineFilter(state bridge.OfflineState) func(topic string, qos b
 }
 
 func (l *lane) Open(link bridge.Link) error {
-	l.link = link
+	l.link, l.opened = link, time.Now()
 	return nil
 }
 
@@ -143,10 +145,11 @@ func (t *Target) mustYield(c *conn) bool {
 	return c.bytes != nil && (c.bytes.isFull() || c.unacked >= max(1, c.window-max(1, c.window/urgentShare)))
 }
 
-// isSuperseded reports whether a retained message is from before its topic's priority changed, and the other queue may
-// have sent a later value.
+// isSuperseded reports whether a retained message may be from before its topic's priority changed, and has been
+// replaced. The other queue may then have sent the later value.
 func (t *Target) isSuperseded(f *outbound) bool {
-	if !f.message.Retain || f.urgent == f.fromLane || t.lane.offline == nil {
+	isFromThisSetting := f.urgent == f.fromLane && f.message.At.After(t.lane.opened)
+	if !f.message.Retain || isFromThisSetting || t.lane.offline == nil {
 		return false
 	}
 	var current []byte

@@ -110,7 +110,7 @@ func runPriorityHistory(t *testing.T, seed uint64) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%s had %q, want %q", topic, got, want)
 		}
-		if (topic == reading || changes < 2) && cloud.value(topic) != s.value(topic) { // see the manual's limit
+		if cloud.value(topic) != s.value(topic) {
 			t.Errorf("%s is %q here, and %q there", topic, s.value(topic), cloud.value(topic))
 		}
 	}
