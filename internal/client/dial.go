@@ -35,7 +35,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, o.Timeout, fmt.Errorf("no response within %s", o.Timeout))
 	defer cancel()
-	t.DialQUIC = o.DialQUIC
+	t.DialQUIC, t.Compress = o.DialQUIC, o.Compress
 	conn, err := t.Dial(ctx, new(net.Dialer), o.TLS)
 	if mismatch, ok := errors.AsType[x509.HostnameError](err); ok {
 		return nil, fmt.Errorf("%w; connect using a name in the certificate, or create a certificate for %s with linnet certs --host %s", err, mismatch.Host, mismatch.Host)

@@ -20,6 +20,9 @@ type Options struct {
 	// DialQUIC is needed for quic.
 	DialQUIC DialFunc
 
+	// Compress offers permessage-deflate (RFC 7692), for ws and wss.
+	Compress bool
+
 	// Version is the protocol version; default 5.0.
 	Version packets.Version
 

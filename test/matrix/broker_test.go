@@ -44,6 +44,7 @@ const configuration = `
 listeners:
   - {protocol: tcp}
   - {protocol: quic, address: "127.0.0.1:0", tls: {cert_file: DIR/local.pem, key_file: DIR/local.key}}
+  - {protocol: wss, address: "127.0.0.1:0", compression: true, tls: {cert_file: DIR/local.pem, key_file: DIR/local.key}}
   - {protocol: coap, address: "127.0.0.1:0"}
   - {protocol: sources, address: "SOURCES"}
 admin: {address: "127.0.0.1:0"}

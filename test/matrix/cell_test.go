@@ -109,11 +109,12 @@ func (c *cell) context() context.Context {
 	return ctx
 }
 
-// dial connects over TCP, or over QUIC if that is the URL. It returns nil if the broker refuses.
+// dial connects over TCP, or over QUIC or a compressed WebSocket if the URL is quic or wss. It returns nil if the broker refuses.
 func (c *cell) dial(o client.Options) *client.Client {
 	scheme := "mqtt"
-	if o.URL == "quic" {
-		scheme, o.DialQUIC, o.TLS = "quic", quic.Dial, &tls.Config{RootCAs: testcert.Local().Pool(), MinVersion: tls.VersionTLS13}
+	if o.URL == "quic" || o.URL == "wss" {
+		scheme, o.DialQUIC, o.Compress = o.URL, quic.Dial, true
+		o.TLS = &tls.Config{RootCAs: testcert.Local().Pool(), MinVersion: tls.VersionTLS13}
 	}
 	if o.Username == "" {
 		o.Username = c.user

@@ -19,6 +19,7 @@ func TestClientRate(t *testing.T) {
 	ways := []writeWay{
 		{name: "plain", after: publishOver("tcp")},
 		{name: "QUIC", after: publishOver("quic")},
+		{name: "compressed WebSocket", after: publishOver("wss")},
 		{name: "topic alias", after: publishByAlias},
 		{name: "CoAP", after: publishByCoAP},
 		{name: "$delayed", after: func(c *cell) answer { return publishDelayed(c, time.Now().Add(time.Hour)) }},

@@ -13,10 +13,11 @@ import (
 
 var throughEdge = flag.Bool("edge", false, "connect the clients of every control through an edge node")
 
-// edgeConfiguration has the broker's listeners for clients. TCP and QUIC use links, and CoAP is relayed.
+// edgeConfiguration has the broker's listeners for clients. TCP, WebSocket and QUIC use links, and CoAP is relayed.
 const edgeConfiguration = `
 listeners:
   - {protocol: quic, address: "127.0.0.1:0", tls: {cert_file: local.pem, key_file: local.key}}
+  - {protocol: wss, address: "127.0.0.1:0", compression: true, tls: {cert_file: local.pem, key_file: local.key}}
   - {protocol: coap, address: "127.0.0.1:0"}
   - {protocol: tcp, address: "127.0.0.1:0"}
 admin: {address: off}
@@ -55,7 +56,7 @@ func (b *broker) startEdge() {
 	if _, err := edge.AwaitReady(ctx); err != nil {
 		b.t.Fatal(err)
 	}
-	if b.edgeURLs, _ = loggedURLs(edge.Log()); len(b.edgeURLs) != 3 {
-		b.t.Fatalf("the edge node listens on %v, want QUIC, CoAP and TCP", b.edgeURLs)
+	if b.edgeURLs, _ = loggedURLs(edge.Log()); len(b.edgeURLs) != 4 {
+		b.t.Fatalf("the edge node listens on %v, want QUIC, WebSocket, CoAP and TCP", b.edgeURLs)
 	}
 }

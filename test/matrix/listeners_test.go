@@ -36,7 +36,7 @@ func (c *control) withListeners(text string) string {
 		return strings.NewReplacer("user_database: true", "user_database: true, acl_file: DIR/acl",
 			certificate, certificate+", "+authority+", verify_client: required, identity: common_name, require_user: true").Replace(text)
 	}
-	for _, protocol := range []string{"protocol: tls", "protocol: quic", "protocol: coap"} {
+	for _, protocol := range []string{"protocol: tls", "protocol: quic", "protocol: wss", "protocol: coap"} {
 		text = strings.Replace(text, protocol, protocol+", "+c.listener, 1)
 	}
 	return strings.Replace(text, "acl_file: DIR/acl", "acl_file: DIR/acl, user_database: true", 1)
@@ -48,7 +48,7 @@ func (c *cell) useOwnListener(o *client.Options) {
 	if c.receiver != nil {
 		o.OnMessage = func(*packets.Publish) {} // a writer may get its own message through the automatic subscription
 	}
-	if o.DialQUIC == nil {
+	if o.TLS == nil {
 		o.URL = b.urls["mqtts"]
 	}
 	o.TLS = &tls.Config{RootCAs: testcert.Local().Pool(), MinVersion: tls.VersionTLS13}

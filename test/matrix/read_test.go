@@ -47,6 +47,7 @@ var (
 // readWays begins with the reference.
 var readWays = []readWay{
 	{name: "plain", filters: []string{"m/USER/#"}, live: subscribe},
+	{name: "compressed WebSocket", filters: []string{"m/USER/#"}, live: subscribeCompressed},
 	{name: "retained", onlyRetained: true, filters: []string{"m/USER/#"}, after: subscribe},
 	{name: "retained, marked for a bridge", onlyRetained: true, filters: []string{"m/USER/#"}, properties: markRequest, after: subscribe},
 	{name: "queued while offline", filters: []string{"m/USER/#"}, before: subscribeAndLeave, after: resume},
@@ -85,6 +86,11 @@ func init() {
 
 func subscribe(c *cell, w *readWay) {
 	c.connect(client.Options{})
+	c.subscribe(c.client, w.properties, c.filters...)
+}
+
+func subscribeCompressed(c *cell, w *readWay) {
+	c.connect(client.Options{URL: "wss"})
 	c.subscribe(c.client, w.properties, c.filters...)
 }
 

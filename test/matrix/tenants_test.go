@@ -76,7 +76,7 @@ func (c *control) hasPrefix() bool { return c.tenant != "" || c.mountPoint }
 // withPrefix adapts the configuration to tenants or a mount point.
 func (c *control) withPrefix(text string) string {
 	if c.mountPoint {
-		for _, protocol := range []string{"protocol: tcp", "protocol: quic", "protocol: coap"} {
+		for _, protocol := range []string{"protocol: tcp", "protocol: quic", "protocol: wss", "protocol: coap"} {
 			text = strings.Replace(text, protocol, protocol+", mount_point: "+home+"/", 1)
 		}
 	} else {

@@ -32,6 +32,7 @@ type writeWay struct {
 var writeWays = []writeWay{
 	{name: "plain", before: connectOver("tcp"), after: publishOver("tcp")},
 	{name: "QUIC", before: connectOver("quic"), after: publishOver("quic")},
+	{name: "compressed WebSocket", before: connectOver("wss"), after: publishOver("wss")},
 	{name: "topic alias", before: setAlias, after: publishByAlias},
 	{
 		name: "CoAP", before: func(c *cell, _ time.Time) answer { postCoAP(c, setup); return unconfirmed }, after: publishByCoAP,
