@@ -118,6 +118,42 @@ func TestFullDisks(t *testing.T) {
 	}
 }
 
+// Queues are limited by the node with the least space, for as long as it answers.
+func TestSpaceLeftIsThatOfTheFullestNode(t *testing.T) {
+	t.Parallel()
+	const plenty, little, reserve = 1 << 40, 1 << 30, 1 << 20
+	disks := make([]smallDisk, 3)
+	g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
+		quick(i, o)
+		disks[i].FS = vfs.Default
+		disks[i].free.Store(plenty)
+		o.fs, o.Reserve = &disks[i], reserve
+	})
+	g.start(0, 1, 2)
+	defer g.stop(0, 1, 2)
+	follower := (g.write("before", 1) + 1) % 3
+	awaitSpace := func(what string, least, most int64) {
+		t.Helper()
+		eventually(t, what, func() bool {
+			_, store := g.storeOf()
+			reporter, ok := store.(kv.SpaceReporter)
+			var b kv.Batch
+			if b.Put([]byte("key"), nil); !ok || store.Apply(&b, true) != nil { // a write updates the figure
+				return false
+			}
+			left, known := reporter.SpaceLeft()
+			return known && left >= least && left <= most
+		})
+	}
+	awaitSpace("the space of all nodes", plenty/2, plenty)
+	disks[follower].free.Store(little)
+	awaitSpace("the space of the fullest follower", little/2, little-reserve)
+	g.stop(follower)
+	awaitSpace("the space of the nodes that answer", plenty/2, plenty)
+	g.start(follower)
+	awaitSpace("the space of the follower that has returned", little/2, little-reserve)
+}
+
 // store stores a key through whoever leads.
 func (g *group) store(key string) error {
 	_, store := g.storeOf()
