@@ -18,18 +18,20 @@ const (
 
 // Queues reports the queues that are nearly full: those of connected and offline clients, and the declared ones.
 func Queues(s *mqtt.Server) Source {
-	opened := false // after a restart, the statistics lack the stored queues until a scan has opened those
+	// The statistics lack stored queues until a scan has opened those, and a full session may have all its messages in flight.
+	wasQuiet, sessionsFull := false, int64(0)
 	return sessionScan(s, scanInterval, func() (all []apitypes.Alarm) {
-		if opened && s.Stats().Queued == 0 {
+		stats := s.Stats()
+		if wasQuiet && stats.Queued == 0 && stats.SessionsFull == sessionsFull {
 			return nil
 		}
-		opened = true
+		defer func() { wasQuiet, sessionsFull = len(all) == 0, stats.SessionsFull }()
 		mayBeAffected := func(c *mqtt.SessionInfo) bool { return c.QueueUsage >= defaultLimitWarning }
 		for _, c := range firstPage(s, mqtt.SessionsByQueueUsage, nil, mayBeAffected) {
 			switch isDeclared := strings.HasPrefix(c.ClientID, mqtt.CollectorPrefix); {
 			case !mayBeAffected(&c):
 			case isDeclared && c.DefaultLimit:
-				all = append(all, declaredQueueAlarm(&c))
+				all = append(all, declaredQueueAlarm(s, &c))
 			case !isDeclared && (c.DefaultLimit || c.QueueUsage >= configuredLimitWarning):
 				all = append(all, sessionQueueAlarm(s, &c))
 			}
@@ -65,10 +67,15 @@ func sessionQueueAlarm(s *mqtt.Server, c *mqtt.SessionInfo) apitypes.Alarm {
 	return a
 }
 
-func declaredQueueAlarm(c *mqtt.SessionInfo) apitypes.Alarm {
+func declaredQueueAlarm(s *mqtt.Server, c *mqtt.SessionInfo) apitypes.Alarm {
 	command := "linnet sessions purge '" + c.ClientID + "'"
-	if group, is := strings.CutPrefix(c.ClientID, mqtt.ConsumerGroupPrefix); is {
-		command = "linnet consumers purge " + group
+	if strings.HasPrefix(c.ClientID, mqtt.ConsumerGroupPrefix) {
+		command = "linnet sessions delete '" + c.ClientID + "'" // unless the group is still declared
+	}
+	for _, g := range s.ConsumerGroups() {
+		if info := g.Info(); info.ClientID == c.ClientID {
+			command = "linnet consumers purge " + info.Name
+		}
 	}
 	a := apitypes.Alarm{
 		Name: "queue_nearly_full", Subject: c.ClientID, Text: "the queue " + c.ClientID + " is " + describeUsage(c),
