@@ -32,6 +32,7 @@ type memoryBudget struct {
 	borrowed, borrowedBytes atomic.Int64 // the QoS 0 messages in the queues of clients; see session_qos0.go
 	writers                 blockedWriters
 	shared                  sharedPayloads
+	large                   largeBacklogs
 
 	asleep atomic.Bool   // no check is due until wake is called
 	woken  chan struct{} // capacity 1
@@ -54,6 +55,7 @@ func (mb *memoryBudget) run() {
 		options, begin := s.current.Load(), s.clock.Now()
 		mb.asleep.Store(true) // before the check, which may miss what happens meanwhile
 		held := mb.check()
+		mb.large.refresh()
 		pause = pauseAfter(memoryInterval, time.Duration(s.clock.Now()-begin))
 		if held < mb.limit()/idleShare {
 			select {

@@ -78,6 +78,9 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	}
 	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to reject it
 	limits.admitted = limits.admitted || pub.isMove && s.sealsAt(d, limits)       // see sealIfOverfull
+	if s.sealsAtBudget(d, limits) && s.server.memory.large.endLargerThan(s) {
+		limits.admitted = true
+	}
 	if s.collector != nil && !pub.isMove {
 		limits = s.declaredLimits(d, pub, limits)
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/linnetmq/linnet/internal/buffer"
 )
 
-// Backlogs may fill the memory budget, and nothing is removed to make room: a stored queue continues on disk, and any other
-// queue counts as full. Two allowances beyond the budget keep the other subscribers served:
+// Backlogs may fill the memory budget, and no message is removed to make room: a stored queue continues on disk, and any other
+// queue counts as full (but see server_memory_largest.go). Two allowances beyond the budget keep the other subscribers served:
 //
 //   - A session may use the reserve while it holds less than is left of it, so none gets more than half.
 //   - A connected session always has guaranteedBytes for its queue, and as much for what it has sent.
@@ -53,9 +53,9 @@ func (s *session) memoryRoom() int64 {
 	if large == 0 {
 		return unlimitedRoom
 	}
-	own := s.ownedBytes() + s.sentBytes()
-	if s.backlog != nil {
-		own += s.backlog.loaded.bytes
+	own := s.heldBytes()
+	if own >= large && s.endsAtBudget() {
+		mb.large.update(s, own)
 	}
 	switch hasTenants := s.server.tenants != nil; {
 	case hasTenants && s.outOfMemory():

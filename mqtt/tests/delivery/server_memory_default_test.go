@@ -70,6 +70,35 @@ func TestDefaultBudgetLimitsStoppedSubscribers(t *testing.T) {
 	})
 }
 
+// A stopped subscriber holds most of the budget without being full, and another one falls a little behind.
+func TestLargestBacklogEndsFirst(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const budget, size, behind = 8 << 20, 8 << 10, 250
+		s := mqtttest.NewServerWith(t, &mqtt.Options{AvailableMemory: 4 * budget, SysTopicResendInterval: -1})
+		send := func(clientID string, count int) *mqtttest.Client {
+			c := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, clientID), 1))
+			c.Subscribe(clientID, 1)
+			for range count {
+				testkit.Publish(t, s, clientID, strings.Repeat("x", size), 1, false)
+				testkit.Advance(100 * time.Millisecond)
+			}
+			return c
+		}
+		send("stopped", budget/size*9/10)
+		if _, ok := s.Session("stopped"); !ok {
+			t.Fatal("the stopped subscriber was full by itself")
+		}
+		healthy := send("healthy", behind)
+		if _, ok := s.Session("stopped"); ok {
+			t.Error("the stopped subscriber still has its session")
+		}
+		for range behind {
+			healthy.Message()
+		}
+	})
+}
+
 // The subscribers do not read until the whole firmware has been published.
 func TestBroadcastCountsOnceAgainstTheBudget(t *testing.T) {
 	t.Parallel()
