@@ -64,9 +64,9 @@ type CollectorOptions struct {
 	// the default is DropNewest. Otherwise it is RejectPublish, and the queue takes no QoS 0 messages above half of its space.
 	// Messages that Choose or Skip would leave out are rejected too.
 	QueuePolicy QueuePolicy
-	// Ready, if not nil, reports whether Choose can decide. While it cannot, QoS 1 and 2 messages that match Filters are
-	// rejected. It must not block.
-	Ready func() bool
+	// Postpone, if not nil, returns the ClientID of another collector, or "". That collector gets the messages instead,
+	// unchanged, while undecided is true, and then until its queue is empty. It must not block.
+	Postpone func() (clientID string, undecided bool)
 	// TransientQoS0 means that messages published at QoS 0 are neither queued nor acknowledged. By default
 	// they are as safe as QoS 1 messages once the server has received them.
 	TransientQoS0 bool

@@ -5,7 +5,6 @@ import (
 	"cmp"
 
 	"github.com/linnetmq/linnet/internal/publishermark"
-	"github.com/linnetmq/linnet/packets"
 )
 
 // This file decides what the queue of a collector or consumer group accepts. Unless the operator has set a limit or a
@@ -85,8 +84,6 @@ func (s *session) usedBytes(o *CollectorOptions) int64 {
 	return used
 }
 
-var errRuleNotReady = protocolErrorf(packets.ErrServerUnavailable, "a rule for this topic is not ready")
-
 // admitDeclared returns an error if the session of a collector or consumer group refuses a QoS 1 or 2 message.
 func (s *session) admitDeclared(pub *publication) error {
 	o := s.collector.options.Load()
@@ -96,21 +93,19 @@ func (s *session) admitDeclared(pub *publication) error {
 	if s.queueLevel.Load() == levelEmpty && s.groupQueue() == nil && s.collector.deadLetterBytes.Load() == 0 {
 		return nil
 	}
-	if id := s.competitor(&Message{Topic: pub.topic, Origin: pub.originID, properties: pub.properties}); id != "" && s.refusesTenant(o, id, pub.size()) {
-		if !pub.isExempt() {
-			return &tenantLimitError{errReceiverFull()}
-		}
+	id := s.competitor(&Message{Topic: pub.topic, Origin: pub.originID, properties: pub.properties})
+	var err error
+	switch {
+	case id != "" && s.refusesTenant(o, id, pub.size()) && !pub.isExempt():
+		err = &tenantLimitError{errReceiverFull()}
+	case o.isLossless() && !s.isTooFullFor(pub), !o.isLossless() && !s.refuses(pub.size(), pub.withinQuota):
+	case s.tenant() == nil || !pub.isExempt(): // a tenant must not block the operator by filling its own queue
+		err = errReceiverFull()
 	}
-	var refuses bool
-	if o.isLossless() {
-		refuses = s.isTooFullFor(pub)
-	} else {
-		refuses = s.refuses(pub.size(), pub.withinQuota)
+	if err != nil && o.isLossless() && s.mayOverdraw(id, pub.size()) {
+		return nil
 	}
-	if refuses && (s.tenant() == nil || !pub.isExempt()) { // a tenant must not block the operator by filling its own queue
-		return errReceiverFull()
-	}
-	return nil
+	return err
 }
 
 // The parts of its space by which a lossless queue may exceed it.

@@ -134,6 +134,10 @@ func (pub *publication) collect(rt *route) int {
 			if o == nil || o.Skip != nil && o.Skip(view, about) { // nil: it is being removed
 				continue
 			}
+			if sess := r.server.postponedTo(o); sess != nil {
+				all = append(all, receiver{session: sess, qos: to[i].qos})
+				continue
+			}
 			if choose = o.Choose; choose == nil {
 				all = append(all, to[i])
 				continue

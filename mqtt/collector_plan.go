@@ -5,11 +5,11 @@ import "github.com/linnetmq/linnet/packets"
 // collectorPlan caches what a publication needs to know about a route's collectors. Reading it from a hundred
 // sessions would cost more than running their filters.
 type collectorPlan struct {
-	epoch   uint64        // collectors.epoch when the plan was built
-	rejects bool          // at least one has the RejectPublish policy
-	opened  bool          // all their queues have been opened, which is never undone
-	ready   []func() bool // the Ready functions
-	// choose holds each collector's Choose function, or nil if it has none or also has Skip.
+	epoch     uint64              // collectors.epoch when the plan was built
+	rejects   bool                // at least one has the RejectPublish policy
+	opened    bool                // all their queues have been opened, which is never undone
+	postponed []*CollectorOptions // those with Postpone
+	// choose holds each collector's Choose function, or nil if it has none or also has Skip or Postpone.
 	choose []func(*packets.Publish, *Collected) [][]byte
 }
 
@@ -22,10 +22,10 @@ func (rt *route) collectorPlan(s *Server) *collectorPlan {
 	p := &collectorPlan{epoch: epoch, choose: make([]func(*packets.Publish, *Collected) [][]byte, len(rt.collectors))}
 	for i := range rt.collectors {
 		if o := rt.collectors[i].session.collector.options.Load(); o != nil {
-			if o.Ready != nil {
-				p.ready = append(p.ready, o.Ready)
+			if o.Postpone != nil {
+				p.postponed = append(p.postponed, o)
 			}
-			if p.rejects = p.rejects || o.policy() == RejectPublish; o.Skip == nil {
+			if p.rejects = p.rejects || o.policy() == RejectPublish; o.Skip == nil && o.Postpone == nil {
 				p.choose[i] = o.Choose
 			}
 		}
@@ -34,7 +34,7 @@ func (rt *route) collectorPlan(s *Server) *collectorPlan {
 	return p
 }
 
-// admitCollectors is the part of admit for a route's collectors. They must be ready, their queues must open, and none
+// admitCollectors is the part of admit for a route's collectors. Their queues must open, and none
 // with the RejectPublish policy may be full.
 func (rt *route) admitCollectors(s *Server, pub *publication) error {
 	p := rt.collectorPlan(s)
@@ -44,9 +44,14 @@ func (rt *route) admitCollectors(s *Server, pub *publication) error {
 		}
 	}
 	p.opened = true
-	for _, isReady := range p.ready {
-		if !pub.mustQueue && !isReady() {
-			return errRuleNotReady
+	for _, o := range p.postponed {
+		if sess := s.postponedTo(o); sess != nil {
+			if sess.openQueue() != nil {
+				return errQueueClosed
+			}
+			if err := sess.admitDeclared(pub); err != nil {
+				return err
+			}
 		}
 	}
 	for i := 0; i < len(rt.collectors) && p.rejects; i++ {
@@ -55,4 +60,29 @@ func (rt *route) admitCollectors(s *Server, pub *publication) error {
 		}
 	}
 	return nil
+}
+
+// postponedTo returns the session that takes a collector's messages for now, or nil if the collector does; see
+// CollectorOptions.Postpone.
+func (s *Server) postponedTo(o *CollectorOptions) *session {
+	if o.Postpone == nil {
+		return nil
+	}
+	clientID, undecided := o.Postpone()
+	if clientID == "" {
+		return nil
+	}
+	sess := s.registry.find(clientID)
+	if sess == nil && undecided { // it has not started yet, or its queue was deleted
+		sess = s.newInternalSession(clientID)
+	}
+	if sess == nil || undecided {
+		return sess
+	}
+	sess.mu.Lock()
+	defer sess.unlock()
+	if sess.queued() == 0 && sess.window.used == 0 {
+		return nil
+	}
+	return sess
 }

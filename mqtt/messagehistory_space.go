@@ -28,7 +28,7 @@ func (p *publisher) admitToHistory(h *history.History, pub *publication) error {
 	case !s.histories.chargeReserve(h, pub, size, used, limit):
 		err = &tenantLimitError{errHistoryFull}
 	}
-	if err == nil {
+	if err == nil || (mayRefuse && s.histories.mayOverdraw(h, pub, size, space.limit())) {
 		return nil
 	}
 	if h.MayWarn() {
@@ -48,18 +48,33 @@ func (p *publisher) admitToHistory(h *history.History, pub *publication) error {
 
 // chargeReserve counts a message against its tenant's share of a history, and reports whether it is within that share.
 func (hs *messageHistories) chargeReserve(h *history.History, pub *publication, size, used, limit int64) bool {
-	id := pub.router.server.tenants.competitor(&Message{Topic: pub.topic, Origin: pub.originID, properties: pub.properties})
+	id := pub.competitor()
 	if id == "" {
 		return true
 	}
-	stored, ok := hs.reserves.Load(h)
-	if !ok {
-		stored, _ = hs.reserves.LoadOrStore(h, new(reserve))
-	}
-	r, _ := stored.(*reserve) // it holds no other type
+	r := hs.reserveOf(h)
 	if r.exceeds(id, size, used, limit) && !pub.isExempt() {
 		return false
 	}
 	r.charge(id, size, used, limit)
 	return true
+}
+
+// mayOverdraw reports whether a full history takes a message all the same, because tenants share the history.
+func (hs *messageHistories) mayOverdraw(h *history.History, pub *publication, size, limit int64) bool {
+	return pub.router.server.tenants.haveSeveral() && hs.reserveOf(h).overdraw(pub.competitor(), size, limit)
+}
+
+func (hs *messageHistories) reserveOf(h *history.History) *reserve {
+	stored, ok := hs.reserves.Load(h)
+	if !ok {
+		stored, _ = hs.reserves.LoadOrStore(h, new(reserve))
+	}
+	r, _ := stored.(*reserve) // it holds no other type
+	return r
+}
+
+// competitor is Tenants.competitor for a publication.
+func (pub *publication) competitor() string {
+	return pub.router.server.tenants.competitor(&Message{Topic: pub.topic, Origin: pub.originID, properties: pub.properties})
 }

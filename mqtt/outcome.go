@@ -239,15 +239,17 @@ func (o *messageOutcome) appendMessages(list []collectorMessage, s *Server) []co
 		return list
 	}
 	for _, c := range o.collectors {
-		payloads := [][]byte{pk.Payload}
-		if choose := c.options.Choose; choose != nil {
+		payloads, to := [][]byte{pk.Payload}, c.collector
+		if sess := s.postponedTo(c.options); sess != nil {
+			to = sess.collector
+		} else if choose := c.options.Choose; choose != nil {
 			payloads = nil
 			s.guard(func() { payloads = choose(pk, &about) })
 		}
 		for _, payload := range payloads {
 			m, buffer := newMessage(len(payload))
 			m.Topic, m.Payload, m.QoS, m.Origin, m.properties = pk.Topic, append(buffer, payload...), 1, o.msg.Origin, properties
-			list = append(list, collectorMessage{c.collector, m})
+			list = append(list, collectorMessage{to, m})
 		}
 	}
 	if about.Shared != nil {

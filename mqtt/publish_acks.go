@@ -51,8 +51,7 @@ func (pub *publication) ackType() packets.Type {
 
 // refuse answers a rejected PUBLISH. An MQTT 5.0 publisher gets the Reason Code. An MQTT 3.x publisher gets
 // an ordinary acknowledgement [MQTT311-3.3.5-2], unless the cause is temporary: a full or unreadable queue,
-// or an unavailable authorization backend. It is then disconnected, so that it resends the message. So is any publisher
-// while a rule is not ready, since clients discard a message for which they get a Reason Code.
+// or an unavailable authorization backend. It is then disconnected, so that it resends the message.
 func (in *inbound) refuse(pub *publication, topic string, err error) error {
 	c := in.client
 	in.unroutedID = 0
@@ -78,8 +77,7 @@ func (in *inbound) refuse(pub *publication, topic string, err error) error {
 	}
 	a := pendingAck{t: pub.ackType(), id: pub.packetID, code: code}
 	if code.Failed() {
-		mustResend := c.version != packets.V5 || errors.Is(err, errRuleNotReady) && !c.isCollector
-		if free := in.releasePacketID(pub); !free || mustResend { // [MQTT-4.3.3-9]
+		if free := in.releasePacketID(pub); !free || c.version != packets.V5 { // [MQTT-4.3.3-9]
 			return err
 		}
 		a.reason = c.reasonFor(err)

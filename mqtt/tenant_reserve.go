@@ -10,9 +10,14 @@ import (
 // reserve divides the last tenth of an operator's queue or history among tenants. A tenant's messages may use it only while
 // they have used less of it than is left, so the busiest tenant is refused first, and none can fill the queue. The count
 // begins again whenever the reserve is free, so it needs neither the stored messages nor their removals.
+//
+// A limit that is the store's space shrinks with every other write, and can fall below what the queue holds. So there is
+// also an overdraft, of a twentieth of the limit when it was first needed, for those who have used little of the reserve.
 type reserve struct {
 	mu   sync.Mutex       // a leaf lock
-	used map[string]int64 // by tenant ID
+	used map[string]int64 // by tenant ID; "" is the operator, who is counted only in the overdraft
+
+	overdraft, overdrawn int64
 }
 
 // exceeds reports whether adding size to total would exceed the tenant's share of a limit.
@@ -20,7 +25,7 @@ func (r *reserve) exceeds(id string, size, total, limit int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !usage.IsShort(total, limit) {
-		r.used = nil
+		r.used, r.overdraft, r.overdrawn = nil, 0, 0
 	}
 	return total > 0 && usage.ExceedsShare(r.used[id]+size, total+size, limit)
 }
@@ -32,15 +37,38 @@ func (r *reserve) charge(id string, size, total, limit int64) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.add(id, size)
+}
+
+// add counts size for id. r.mu is held.
+func (r *reserve) add(id string, size int64) {
 	if r.used == nil {
 		r.used = make(map[string]int64)
 	}
 	r.used[id] += size
 }
 
+// overdraw reports whether a message that the limit refuses fits into the overdraft, and counts it there.
+func (r *reserve) overdraw(id string, size, limit int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.overdraft == 0 {
+		r.overdraft = limit / 20
+	}
+	if r.used[id]+size > r.overdraft-r.overdrawn-size {
+		return false
+	}
+	r.overdrawn += size
+	r.add(id, size)
+	return true
+}
+
+// haveSeveral reports whether tenants compete for room; ts may be nil.
+func (ts *Tenants) haveSeveral() bool { return ts != nil && ts.several.Load() }
+
 // competitor returns the ID of a message's tenant if there are others to leave room for, or ""; ts may be nil.
 func (ts *Tenants) competitor(m *Message) string {
-	if ts == nil || !ts.several.Load() {
+	if !ts.haveSeveral() {
 		return ""
 	}
 	return ts.chargedID(m.Topic, m.Origin, func() []packets.UserProperty {
@@ -81,4 +109,10 @@ func (s *session) chargeReserve(o *CollectorOptions, id string, size int64, admi
 	c.messageReserve.charge(id, 1, int64(s.queued()), int64(limits.messages))
 	c.byteReserve.charge(id, size, s.usedBytes(o), limits.bytes)
 	return true
+}
+
+// mayOverdraw reports whether a full lossless queue takes a message all the same, because tenants share the queue.
+func (s *session) mayOverdraw(id string, size int64) bool {
+	isShared := s.backlog != nil && s.tenant() == nil && s.server.tenants.haveSeveral()
+	return isShared && s.collector.byteReserve.overdraw(id, size, s.server.queueSpace().limit())
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -64,6 +65,7 @@ func (api *diagnosisAPI) whyOperations(a huma.API) {
 			return nil, problemOf(err)
 		}
 		d := diagnosis{server: api.server, explain: api.explain.withFullNames(api.server), principal: api.principal, recorder: api.recorder, in: in}
+		d.targets = sync.OnceValue(func() map[string]targetState { return targetStates(api.bridges, api.rules) })
 		if in.ClientID == "" {
 			d.runForTopic(page.Subscriptions)
 		} else {
@@ -87,6 +89,7 @@ type diagnosis struct {
 	recorder  *recorder.Recorder
 	principal principals
 	in        *whyInput
+	targets   func() map[string]targetState // by the client ID of their queues
 	findings  []apitypes.Finding
 	blocked   bool
 	queued    bool // the message would be queued
@@ -125,12 +128,12 @@ func (d *diagnosis) checkSubscriber(matching []mqtt.SubscriptionInfo) {
 		return
 	}
 	if info.Connected {
-		d.addFinding("session", true, "connected from %s through listener %s%s", info.Remote, info.Listener, queueNote(info.ClientID))
+		d.addFinding("session", true, "connected from %s through listener %s", info.Remote, info.Listener)
 		if p := d.principal.of(info.ClientID); p != nil {
 			d.addFinding("principal", true, "%s", describePrincipal(p))
 		}
 	} else {
-		d.addFinding("session", true, "offline since %s, with a durable session%s", info.DisconnectedAt.Format(findingTime), queueNote(info.ClientID))
+		d.addFinding("session", true, "offline since %s, with a durable session", info.DisconnectedAt.Format(findingTime))
 		d.queued = true
 	}
 	if !info.Connected {
@@ -144,6 +147,7 @@ func (d *diagnosis) checkSubscriber(matching []mqtt.SubscriptionInfo) {
 		qos = max(1, qos)
 	}
 	d.checkQueue(&info, qos)
+	d.checkTarget()
 }
 
 // checkReconnect predicts the access checks for an offline session, which the server makes only when the client
@@ -172,19 +176,6 @@ func (d *diagnosis) checkReconnect(info *mqtt.SessionInfo, subscribed bool) {
 		d.findings = append(d.findings, apitypes.Finding{Check: "acl", Denied: "receive", Text: "the ACL will drop the message when the client reconnects, " +
 			"unless its address, listener, certificate or token allows the topic: " + receive.Rule})
 	}
-}
-
-// queueNote explains that a delivery to the session of a bridge or rule says nothing about its target. It
-// returns "" for other sessions.
-func queueNote(clientID string) string {
-	name, ok := strings.CutPrefix(clientID, mqtt.CollectorPrefix+"bridge:")
-	switch {
-	case !ok:
-		return ""
-	case strings.HasPrefix(name, "rule:"):
-		return ". This session is a rule's queue; run linnet rules to see the state of its targets"
-	}
-	return ". This session is a bridge's queue; run linnet bridges to see the state of its target"
 }
 
 // formatReasons lists why messages were dropped, the most frequent reason first.

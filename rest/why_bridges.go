@@ -1,10 +1,65 @@
 package rest
 
 import (
+	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
+
+// bridgeQueuePrefix begins the client IDs of the queues of bridges, rules and webhooks.
+const bridgeQueuePrefix = mqtt.CollectorPrefix + "bridge:"
+
+// targetState is what the diagnosis knows of the target of a bridge, or of all targets of a rule.
+type targetState struct {
+	connected, paused, refusing bool
+	lastError, command          string
+}
+
+// targetStates returns the states by the client ID of their queues. bridges and rules may be nil.
+func targetStates(bridges Bridges, rules Rules) map[string]targetState {
+	all := map[string]targetState{}
+	if bridges != nil {
+		for _, b := range bridges.List() {
+			all[bridgeQueuePrefix+b.Name] = targetState{b.Connected, b.Paused, b.Refusing, b.LastError, "linnet bridges"}
+		}
+	}
+	if rules != nil {
+		for _, r := range rules.List() {
+			all[bridgeQueuePrefix+"rule:"+r.Name] = targetState{r.Connected, r.Paused, r.Refusing, r.LastError, "linnet rules"}
+		}
+	}
+	return all
+}
+
+// checkTarget reports whether a message would leave the queue of a bridge or rule. It omits the error, which may quote a message.
+func (d *diagnosis) checkTarget() {
+	if !strings.HasPrefix(d.in.ClientID, bridgeQueuePrefix) {
+		return
+	}
+	t, ok := d.targets()[d.in.ClientID]
+	var problem string
+	switch {
+	case !ok:
+		d.uncertain = true
+		d.addWarning("target", "this session is the queue of a bridge, rule or webhook whose target was not checked; run linnet bridges to see its state")
+		return
+	case t.paused:
+		problem = "is paused"
+	case t.refusing:
+		problem = "refuses every message"
+	case !t.connected && t.lastError != "":
+		problem = "is unreachable, or does not accept the login or the messages"
+	case !t.connected:
+		problem = "is not connected"
+	default:
+		d.addFinding("target", true, "this session is a queue, and its target is connected")
+		return
+	}
+	d.queued = true
+	d.addWarning("target", "this session is a queue, and its target %s; run %s for details", problem, t.command)
+}
 
 // checkLoops reports the messages on the topic that bridges have stopped in the last day. bridges may be nil.
 func (d *diagnosis) checkLoops(bridges Bridges) {

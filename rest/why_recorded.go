@@ -78,7 +78,7 @@ func (d *diagnosis) checkRefusedSubscriptions(info *mqtt.SessionInfo) {
 			return
 		}
 	}
-	if !info.Connected || info.Remote == "" || queueNote(info.ClientID) != "" { // the ACL may depend on the connection
+	if !info.Connected || info.Remote == "" || strings.HasPrefix(info.ClientID, bridgeQueuePrefix) { // the ACL may depend on the connection
 		return
 	}
 	if answer := d.ask(info, "subscribe", d.in.Topic); answer.Decision == mqtt.Deny.String() {

@@ -25,16 +25,15 @@ func (d *diagnosis) runForTopic(matching []mqtt.SubscriptionInfo) {
 	}
 	reached, onlyQueues := kept, groups == 0
 	for _, clientID := range slices.Sorted(maps.Keys(byClient))[:min(limit, len(byClient))] {
-		one := diagnosis{server: d.server, explain: d.explain, principal: d.principal, recorder: d.recorder, in: new(*d.in)}
+		one := diagnosis{server: d.server, explain: d.explain, principal: d.principal, recorder: d.recorder, targets: d.targets, in: new(*d.in)}
 		one.in.ClientID = clientID
 		one.checkSubscriber(byClient[clientID])
-		note := queueNote(clientID)
-		onlyQueues = onlyQueues && note != ""
+		onlyQueues = onlyQueues && strings.HasPrefix(clientID, bridgeQueuePrefix)
 		text := strconv.Quote(clientID) + ": " + strings.ReplaceAll(one.verdict(), "_", " ")
-		if i := slices.IndexFunc(one.findings, func(f apitypes.Finding) bool { return !f.OK }); i >= 0 {
+		if i := slices.IndexFunc(one.findings, func(f apitypes.Finding) bool { return !f.OK || (f.Warning && f.Check == "target") }); i >= 0 {
 			text += "; " + one.findings[i].Text
 		}
-		d.findings = append(d.findings, apitypes.Finding{Check: "subscriber", OK: !one.blocked, Text: text + note})
+		d.findings = append(d.findings, apitypes.Finding{Check: "subscriber", OK: !one.blocked, Text: text})
 		reached, d.queued, d.uncertain = reached || !one.blocked, d.queued || one.queued, d.uncertain || one.uncertain || one.blocked
 	}
 	switch {
@@ -45,8 +44,8 @@ func (d *diagnosis) runForTopic(matching []mqtt.SubscriptionInfo) {
 		d.addFinding("subscriber", false, "no client has a subscription that matches this topic")
 	case !reached:
 		d.blocked = true
-	case onlyQueues:
+	case onlyQueues && !d.queued:
 		d.uncertain = true
-		d.addWarning("subscriber", "no client has a subscription that matches this topic; the conditions and targets of rules and bridges were not checked")
+		d.addWarning("subscriber", "no client has a subscription that matches this topic; the conditions and templates of rules and bridges were not checked")
 	}
 }

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -50,7 +51,7 @@ type HookOptions struct {
 	TargetID string
 	// Observer, if not nil, is notified whether each message meets the condition. It is not called with a Window.
 	Observer Observer
-	// Queue sets the limits of the queue for the target. Its Filters, Choose and Ready are ignored. By default,
+	// Queue sets the limits of the queue for the target. Its Filters, Choose and Postpone are ignored. By default,
 	// a full queue rejects the QoS 1 and 2 messages that match Filters, whether or not they would pass the rule.
 	Queue mqtt.CollectorOptions
 	// Refused configures the dead-letter queue, which holds the messages that the target rejects.
@@ -75,6 +76,7 @@ type state struct {
 	log     *slog.Logger
 	server  *mqtt.Server // nil until Attach
 	current atomic.Pointer[instance]
+	input   input
 	paused  atomic.Bool
 	direct  atomic.Int64 // messages that were published without waiting in the queue
 
@@ -154,26 +156,13 @@ func (h *Hook) prepare(o *HookOptions) (*instance, error) {
 func (h *Hook) bridge(o *HookOptions, w *instance) bridge.Options {
 	queue := o.Queue
 	queue.Choose, queue.Shortcut, queue.Outcomes, queue.Observers = w.choose, nil, o.outcomes(), o.Observers
-	if queue.Ready = nil; len(w.rule.tables) > 0 {
-		queue.Ready = func() bool { return w.missingTable() == "" }
+	if queue.Postpone = nil; len(w.rule.tables) > 0 || h.input.Load() != nil {
+		queue.Postpone = h.postpone(w)
 	}
 	if p, ok := o.Target.(*Publisher); ok {
 		queue.Shortcut = h.shortcut(p)
 	}
 	return bridge.Options{Name: NamePrefix + h.name, Filters: w.rule.filters(o.Filters), Target: o.Target, Queue: queue, Refused: o.Refused, Logger: h.log}
-}
-
-// MissingTable returns the name of a lookup table that the rule needs and that has not been loaded, or "". Until it has
-// been, the server rejects the QoS 1 and 2 messages that match the rule's filters, so that none is skipped.
-func (h *Hook) MissingTable() string { return h.current.Load().missingTable() }
-
-func (w *instance) missingTable() (first string) {
-	for name := range w.rule.tables {
-		if w.sources.Loaded != nil && !w.sources.Loaded(name) && (first == "" || name < first) {
-			first = name
-		}
-	}
-	return first
 }
 
 // sameRule reports whether o describes the same rule, regardless of its target.
@@ -190,6 +179,11 @@ func (h *Hook) Change(o HookOptions) error {
 	next, err := h.prepare(&o)
 	if err != nil {
 		return err
+	}
+	if h.server != nil {
+		if err := h.startInput(next, o.Queue); err != nil {
+			return err
+		}
 	}
 	if now := h.current.Load(); now.sameRule(&o) || h.server == nil { // without a server, Bridge.Change returns an error
 		previous := now.silent.swapTarget(o.TargetID)
@@ -246,6 +240,15 @@ func (h *Hook) Failures() []Failure { return h.current.Load().rule.failures.list
 func (h Hook) Status() bridge.Status {
 	status, direct := h.Bridge.Status(), h.direct.Load()
 	status.Forwarded, status.Received = status.Forwarded+direct, status.Received+direct
+	if queue := h.input.Load(); queue != nil {
+		s := queue.Status()
+		status.Waiting, status.WaitingBytes = status.Waiting+s.Waiting, status.WaitingBytes+s.WaitingBytes
+		status.Oldest = cmp.Or(status.Oldest, s.Oldest)
+		for reason, n := range s.TotalDropped {
+			status.TotalDropped[reason] += n
+			status.Dropped[reason] += s.Dropped[reason]
+		}
+	}
 	recent, ignored := h.ignored.List()
 	status.Loops += ignored
 	for _, topic := range recent {
@@ -369,7 +372,7 @@ func (h *Hook) Attach(s *mqtt.Server) error {
 	// On a running server, this discards the state of deleted tenants before the first message arrives.
 	s.Tenants().Register(mqtt.TenantResource{Reconcile: w.tenantResource(h).Reconcile})()
 	h.learnRetained(w.rule)
-	if err := h.Bridge.Attach(s); err != nil {
+	if err := h.attachQueues(w); err != nil {
 		w.persister = nil // the stored state may belong to a running rule with this name
 		w.rule.quota.moveTo(nil)
 		return err
@@ -380,6 +383,18 @@ func (h *Hook) Attach(s *mqtt.Server) error {
 	h.paused.Store(h.Bridge.Status().Paused)
 	w.begin(h)
 	return nil
+}
+
+// attachQueues adds the input queue first, so that the rule's own queue can divert messages from the start.
+func (h *Hook) attachQueues(w *instance) error {
+	if err := h.startInput(w, h.Bridge.Options().Queue); err != nil {
+		return err
+	}
+	err := h.Bridge.Attach(h.server)
+	if err != nil {
+		h.stopInput()
+	}
+	return err
 }
 
 // OnStarting is called by the server after it has loaded its store, and before clients connect.
@@ -397,6 +412,7 @@ func (h *Hook) Stop() error {
 	w := h.current.Load()
 	w.end()
 	err := h.Bridge.Stop()
+	h.stopInput()
 	select {
 	case <-h.server.Stopping():
 		w.persister.save()

@@ -28,16 +28,22 @@ var targetKinds = map[string]string{
 func (all bridges) List() []apitypes.Bridge {
 	list := []apitypes.Bridge{}
 	for _, b := range all {
-		s, o := b.Status(), b.Options()
-		list = append(list, apitypes.Bridge{
-			Name: s.Name, Target: cmp.Or(targetKinds[fmt.Sprintf("%T", o.Target)], "custom"), Connected: s.Connected, Since: s.Since, Paused: s.Paused,
-			Waiting: s.Waiting, WaitingMaximum: s.WaitingMaximum, WaitingBytes: s.WaitingBytes, WaitingBytesMaximum: s.WaitingBytesMaximum,
-			Inflight: s.UnderWay, Oldest: s.Oldest, Forwarded: s.Forwarded, Received: s.Received, Dropped: s.TotalDropped, Refused: s.Refused,
-			Degraded: s.Degraded, Refusing: s.Refusing, LastError: s.LastError, LastErrorAt: s.LastErrorAt, RetainedSync: s.RetainedSync,
-			Looped: ruleview.Looped(s.Looped), TotalForwarded: s.TotalForwarded, TotalReceived: s.TotalReceived, Resent: s.TotalResent,
-		})
+		one := BridgeStatus(new(b.Status()))
+		one.Target = cmp.Or(targetKinds[fmt.Sprintf("%T", b.Options().Target)], "custom")
+		list = append(list, one)
 	}
 	return list
+}
+
+// BridgeStatus returns the API's form of a bridge's status, without the type of its target.
+func BridgeStatus(s *bridge.Status) apitypes.Bridge {
+	return apitypes.Bridge{
+		Name: s.Name, Connected: s.Connected, Since: s.Since, Paused: s.Paused,
+		Waiting: s.Waiting, WaitingMaximum: s.WaitingMaximum, WaitingBytes: s.WaitingBytes, WaitingBytesMaximum: s.WaitingBytesMaximum,
+		Inflight: s.UnderWay, Oldest: s.Oldest, Forwarded: s.Forwarded, Received: s.Received, Dropped: s.TotalDropped, Refused: s.Refused,
+		Degraded: s.Degraded, Refusing: s.Refusing, LastError: s.LastError, LastErrorAt: s.LastErrorAt, RetainedSync: s.RetainedSync,
+		Looped: ruleview.Looped(s.Looped), TotalForwarded: s.TotalForwarded, TotalReceived: s.TotalReceived, Resent: s.TotalResent,
+	}
 }
 
 func (all bridges) find(name string) (*bridge.Bridge, error) {

@@ -17,7 +17,7 @@ type Bridge struct {
 	Addresses []string `json:"addresses,omitempty" nullable:"false" doc:"The hosts or the directory of the target."`
 	Filters   []string `json:"filters,omitempty" nullable:"false" doc:"The local topic filters whose messages the bridge forwards or receives."`
 
-	Waiting             int       `json:"waiting" doc:"The number of messages queued for the target."`
+	Waiting             int       `json:"waiting" doc:"The number of messages queued for the target, including those of rules."`
 	WaitingMaximum      int       `json:"waiting_maximum" doc:"2147483647 if only the size is limited."`
 	WaitingBytes        int64     `json:"waiting_bytes" doc:"The size of the queued messages, excluding those in flight."`
 	WaitingBytesMaximum int64     `json:"waiting_bytes_maximum"`

@@ -78,7 +78,7 @@ var layers = []layer{
 var hookFamilies = []struct{ packages, shared patterns }{
 	{"hooks/auth/...", "hooks/auth hooks/auth/directory hooks/auth/passwd hooks/auth/verified hooks/auth/internal/..."},
 	{"hooks/storage/...", "hooks/storage hooks/storage/kv hooks/storage/internal/..."},
-	{"hooks/bridge/... hooks/rules/... hooks/source", "hooks/bridge hooks/source hooks/internal/routemark hooks/bridge/internal/... hooks/rules/internal/..."},
+	{"hooks/bridge/... hooks/rules/... hooks/source", "hooks/bridge hooks/source hooks/internal/routemark hooks/bridge/internal/... hooks/rules/requeue hooks/rules/internal/..."},
 }
 
 // hookMayImport keeps backends, store engines and bridge targets apart, so that an embedder compiles only the

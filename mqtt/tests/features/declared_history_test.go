@@ -27,7 +27,7 @@ import (
 //
 //   - Every acknowledged QoS 1 message arrives, however it came in. No refused one does.
 //   - It refuses nothing while it is small, and it does not grow far beyond its space.
-//   - Neither a flood at QoS 0 nor one of a tenant makes it refuse the others.
+//   - Neither a flood at QoS 0 nor one of a tenant makes it refuse the others, even if the space then shrinks.
 func TestDeclaredQueueHistories(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(16) {
@@ -239,9 +239,13 @@ func (w *declaredWorld) floods(rng *rand.Rand) {
 			w.t.Fatal("a tenant's flood is never refused")
 		}
 	}
-	if !w.publish("b", "data", 10, 1) || !w.publish("", "op/data", 10, 1) {
-		w.t.Fatalf("one tenant has made the queue refuse the others, at %d bytes", w.used())
+	for _, event := range []func(){func() {}, func() { w.left.Store(0) }, func() { w.restart(true) }} {
+		event()
+		if w.publish("a", "data", 3*size+1000, 1); !w.publish("b", "data", 10, 1) || !w.publish("", "op/data", 10, 1) {
+			w.t.Fatalf("one tenant has made the queue refuse the others, at %d bytes", w.used())
+		}
 	}
+	w.left.Store(declaredSpace)
 }
 
 func (w *declaredWorld) step(rng *rand.Rand) {
@@ -411,46 +415,6 @@ func TestBridgeQueueIsListedAndPurgedByTopic(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestMessagesAreRefusedUntilLookupTableIsLoaded(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var loaded atomic.Bool
-		target, err := rules.NewPublisher(rules.PublisherOptions{Rule: "enrich", Topic: "out", QoS: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		o := rules.HookOptions{Name: "enrich", Filters: []string{"in"}, Target: target}
-		o.Value, o.Sources = `lookup("sites", topic)`, &rules.Sources{
-			Loaded: func(string) bool { return loaded.Load() },
-			Lookup: func(string, string) ([]byte, error) { return []byte(`"north"`), nil },
-		}
-		h, err := rules.NewHook(o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := mqtttest.NewServer(t, h)
-		backend, device := mqtttest.Dial(t, s, mqtttest.Connect("backend")), mqtttest.Dial(t, s, mqtttest.Connect("device"))
-		backend.Subscribe("out", 1)
-		device.Publish("other", "1", 1, false)
-		device.Send(&packets.Publish{Topic: "in", QoS: 1, PacketID: device.PacketID()})
-		// Without a PUBACK, the client keeps the message.
-		if end := mqtttest.Expect[*packets.Disconnect](device); !end.Code.Failed() || h.MissingTable() != "sites" {
-			t.Errorf("before the table has loaded: %v, missing %q", end.Code, h.MissingTable())
-		}
-		device = mqtttest.Dial(t, s, mqtttest.Connect("device"))
-		device.Send(&packets.Publish{Topic: "$delayed/1/in", QoS: 1, PacketID: device.PacketID()})
-		mqtttest.Expect[*packets.Puback](device)
-		testkit.Advance(time.Minute / 4)
-		if n := h.Stats().Matched; n != 0 {
-			t.Errorf("the rule was evaluated %d times without its table", n)
-		}
-		loaded.Store(true)
-		testkit.Advance(time.Minute / 4)
-		device.Publish("in", "1", 1, false)
-		testkit.ExpectMessages(t, backend, "north", "north")
-	})
 }
 
 // A rule with separate queues moves its results with AddBatch, which must wait for a full queue instead of losing them.

@@ -32,12 +32,9 @@ type Rule struct {
 	SeparateQueues bool
 }
 
-// SharedQueueAdvice is the hint for a rule for which SharesQueue is true.
-const SharedQueueAdvice = "a target that is down holds up the others; set separate_queues: true to prevent that"
-
-// SharesQueue reports whether a bridge that is down would hold up the rule's other targets.
-func (r *Rule) SharesQueue() bool {
-	return !r.SeparateQueues && slices.ContainsFunc(r.To, func(t RuleTarget) bool { return t.Bridge != r.To[0].Bridge })
+// HasSeveralDestinations reports whether the rule sends to a bridge, and also to another one or to this broker.
+func (r *Rule) HasSeveralDestinations() bool {
+	return slices.ContainsFunc(r.To, func(t RuleTarget) bool { return t.Bridge != r.To[0].Bridge })
 }
 
 func validRuleEvent(event string) error {
@@ -167,7 +164,7 @@ func (r *Rule) buildKeys() Keys {
 		},
 		{
 			"separate_queues", Boolean(&r.SeparateQueues, false),
-			"Give each bridge target its own queue and dead-letter queue, named rule:RULE:BRIDGE, so that one that is down does not hold up the others. Recommended for several targets.",
+			"Name the queue and dead-letter queue rule:RULE:BRIDGE even if that bridge is the only target, so that the names stay when you add another. With several targets, each bridge always has its own.",
 		},
 		{"queue", Group(r.Queue.keys()), "Limits on the messages queued while a target is slow or unreachable."},
 		{"refused", Group(r.Refused.keys()), "Dead-letter queue for messages that a target refuses. See docs/guides/bridges.md."},

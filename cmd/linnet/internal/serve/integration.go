@@ -91,9 +91,6 @@ func prepareRules(p *plan) startFunc {
 			if advice, serious := bridges.AlarmAdvice(r); advice != "" && !serious { // Config.Warnings has the others
 				p.notes = append(p.notes, "rule "+r.Name+": "+advice)
 			}
-			if r.SharesQueue() {
-				p.notes = append(p.notes, "rule "+r.Name+": "+config.SharedQueueAdvice)
-			}
 		}
 	})
 	return func() (running, error) {

@@ -29,7 +29,7 @@ func (d *refusingDisk) Apply(b *kv.Batch, durable bool) error {
 	return d.KV.Apply(b, durable)
 }
 
-// The setting is turned on during an outage, which lasts over a restart. The store refuses one of the moves.
+// A second target is added during an outage, which lasts over a restart. The store refuses one of the moves.
 func TestSeparateQueues(t *testing.T) {
 	t.Parallel()
 	var up atomic.Bool
@@ -45,15 +45,22 @@ func TestSeparateQueues(t *testing.T) {
 	defer endpoint.Close()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, fmt.Sprintf("bridges: [{name: b, http: {url: %s, body: '${client_id} ${payload.n}'}}]\n", endpoint.URL)+
-			ruleWith("separate_queues: false, to: [{bridge: b}, {publish: out}]"))
+			ruleWith("to: [{bridge: b}]"))
 		send := func(n int) { s.publish(s.devices[n], "plant/0", fmt.Sprintf(`{"n":%d}`, n)); s.wait(siteStep) }
 		disk := &refusingDisk{KV: s.disk.KV}
 		s.disk.KV = disk
 		s.restart()
 		s.connectAll()
 		send(0)
-		s.call("GET /alarms", "", "separate_queues")
-		s.write("linnet.yaml", strings.Replace(s.settings, "false", "true", 1))
+		expectDown := func(queued int) {
+			t.Helper()
+			s.call("GET /bridges", "", `"connected":false`)
+			s.call("GET /bridges", "", fmt.Sprintf(`"waiting":%d`, queued))
+			s.call("GET /why?topic=plant/0&client_id=linnet:bridge:rule:r", "", `"verdict":"queued"`)
+			s.call("GET /why?topic=plant/0", "", `"verdict":"queued"`)
+		}
+		expectDown(1)
+		s.write("linnet.yaml", strings.Replace(s.settings, "[{bridge: b}]", "[{bridge: b}, {publish: out}]", 1))
 		s.reload()
 		s.wait(siteStep)
 		disk.countdown.Store(2) // the first write is for the rule's own queue
@@ -70,12 +77,12 @@ func TestSeparateQueues(t *testing.T) {
 		s.call("GET /rules", "", `"waiting":3`)
 		s.expectAlarms("rule_target")
 		s.write("linnet.yaml", s.settings)
-		if err := s.broker.in.reload.Reload(); err == nil || !strings.Contains(err.Error(), "3 queued") {
-			t.Errorf("turning the setting off with a backlog: %v", err)
-		}
+		s.reload()
+		s.wait(siteStep)
+		expectDown(3)
 		up.Store(true)
 		s.wait(2 * time.Minute)
-		s.reload()
+		s.call("GET /why?topic=plant/0&client_id=linnet:bridge:rule:r", "", `"verdict":"delivered"`)
 		s.repeat()
 		s.expectAlarms("")
 	})

@@ -101,9 +101,6 @@ func newApplyEntry(std cli.Streams) *cobra.Command {
 
 func showSaved(std cli.Streams, api *apiClient, asJSON bool, list string, saved *apitypes.ConfigEntry) error {
 	if r := config.ParseRule(saved.Text); config.List(list) == config.RuleList && r != nil {
-		if r.SharesQueue() {
-			api.warnings = append(api.warnings, config.SharedQueueAdvice)
-		}
 		if advice, _ := bridges.AlarmAdvice(r); advice != "" {
 			api.warnings = append(api.warnings, advice)
 		}

@@ -2052,8 +2052,8 @@ sparkplug: false
   #     idle_timeout: 1h
   #   # Targets of the rule. Every output message is sent to every target.
   #   to: []
-  #   # Give each bridge target its own queue and dead-letter queue, named rule:RULE:BRIDGE, so that one that
-  #   # is down does not hold up the others. Recommended for several targets.
+  #   # Name the queue and dead-letter queue rule:RULE:BRIDGE even if that bridge is the only target, so that
+  #   # the names stay when you add another. With several targets, each bridge always has its own.
   #   separate_queues: false
   #   # Limits on the messages queued while a target is slow or unreachable.
   #   queue:

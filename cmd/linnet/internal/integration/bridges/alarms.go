@@ -169,8 +169,8 @@ func (rs *Rules) Alarms() (all []apitypes.Alarm) {
 		}
 		if table := r.hook.MissingTable(); table != "" {
 			all = append(all, apitypes.Alarm{
-				Name: "rule_table", Subject: r.name, Critical: true,
-				Text: fmt.Sprintf("rule %s is waiting for lookup table %s, so the messages that match its filters are refused", r.name, table),
+				Name: "rule_table", Subject: r.name,
+				Text: fmt.Sprintf("rule %s is waiting for lookup table %s (%d messages queued)", r.name, table, r.hook.Status().Waiting),
 				Help: "check the table's database; the log has the error",
 			})
 		}
@@ -180,18 +180,16 @@ func (rs *Rules) Alarms() (all []apitypes.Alarm) {
 				Help: "the log names the topics; check those devices",
 			})
 		}
-		help := "run linnet rules to see the cause"
-		if r.config.SharesQueue() {
-			help += "; with separate_queues: true, it does not hold up the rule's other targets"
-		}
 		for _, s := range rs.statuses(r) {
 			all = append(all, placeholderAlarms(&s)...)
-			rs.stalls[s.Name] = stalls[s.Name].after(&s)
+			if r.hook.MissingTable() == "" { // or else its messages have not reached a target
+				rs.stalls[s.Name] = stalls[s.Name].after(&s)
+			}
 			if !s.Connected && s.LastError != "" && s.Waiting > 0 || rs.stalls[s.Name].lasts() {
 				all = append(all, apitypes.Alarm{
 					Name: "rule_target", Subject: strings.TrimPrefix(s.Name, rules.NamePrefix),
 					Text: fmt.Sprintf("a target of rule %s is not accepting messages (%d queued)", r.name, s.Waiting),
-					Help: help,
+					Help: "run linnet rules to see the cause",
 				})
 			}
 		}

@@ -27,8 +27,9 @@ func (*Set) Describe(c chan<- *prometheus.Desc) {
 
 // Collect sends the current metrics.
 func (set *Set) Collect(c chan<- prometheus.Metric) {
+	ruleQueues := set.ruleQueues()
 	for _, b := range set.runningQueues() {
-		s := b.hook.Status()
+		s := set.status(b.hook, ruleQueues)
 		gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 			c <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, append([]string{s.Name}, labels...)...)
 		}
@@ -48,7 +49,7 @@ func (set *Set) Collect(c chan<- prometheus.Metric) {
 		gauge(bridgeWaiting, float64(s.Waiting))
 		gauge(bridgeBytes, float64(s.WaitingBytes))
 		gauge(bridgeOldest, oldest)
-		count(bridgeForwarded, s.Forwarded+set.forwardedByRules(b.name))
+		count(bridgeForwarded, s.Forwarded)
 		count(bridgeReceived, s.Received)
 		if t, is := b.hook.Options().Target.(fileTarget); is {
 			count(bridgeRemoved, t.files.Removed())

@@ -107,32 +107,6 @@ func newFileRule(t *testing.T) *bridgedRule {
 	return r
 }
 
-func TestTurningOffSeparateQueuesLeavesNoMessage(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		r := newFileRule(t)
-		apply, err := r.Prepare(configOf(t, r.bridges+"rules: [{name: r, filters: [in], to: [{bridge: m}]}]"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		queue := r.queues.named("rule:r:m").hook
-		queue.Pause()
-		r.publish("after the check", false)
-		<-time.After(time.Second)
-		if apply() == nil {
-			t.Fatal("the queue was removed with a message")
-		}
-		time.AfterFunc(time.Second, func() { _ = r.server.Publish("in", []byte("during the change"), false, 1) })
-		time.AfterFunc(2*time.Second, queue.Resume)
-		err = apply()
-		<-time.After(time.Minute)
-		_, left := r.server.Session("linnet:bridge:rule:r:m")
-		if old, own := queue.Status(), r.named("r").hook.Status(); err != nil || left || old.Forwarded != 1 || own.Forwarded != 2 {
-			t.Errorf("%v; session left: %t; the queue forwarded %d and the rule %d, want 1 and 2", err, left, old.Forwarded, own.Forwarded)
-		}
-	})
-}
-
 func TestMessagesExpireInSeparateQueues(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

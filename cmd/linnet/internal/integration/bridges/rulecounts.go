@@ -44,10 +44,43 @@ func (t *countingTarget) Send(m *bridge.Message, done func(error)) {
 	})
 }
 
-// forwardedByRules returns the number of messages that rules have delivered to the target of a bridge.
-func (set *Set) forwardedByRules(name string) int64 {
+// ruleQueues returns the queues from which rules send to the target of each bridge, by the bridge's name.
+func (set *Set) ruleQueues() map[string][]*bridge.Bridge {
+	all := map[string][]*bridge.Bridge{}
 	if set.rules == nil {
-		return 0
+		return all
 	}
-	return set.rules.forwarded.of(name).Load()
+	for _, r := range set.rules.running() {
+		if to := r.config.To; !r.config.SeparateQueues && len(to) > 0 {
+			all[to[0].Bridge] = append(all[to[0].Bridge], r.hook.Bridge)
+		}
+	}
+	for _, q := range set.rules.queues.running() {
+		all[q.config] = append(all[q.config], q.hook)
+	}
+	return all
+}
+
+// status returns the status of a bridge together with the queues of the rules that send to its target. Dead letters and
+// dropped messages stay with their own queues, where the commands find them.
+func (set *Set) status(b *bridge.Bridge, ruleQueues map[string][]*bridge.Bridge) bridge.Status {
+	sum := b.Status()
+	if set.rules != nil {
+		sum.Forwarded += set.rules.forwarded.of(sum.Name).Load()
+	}
+	for _, q := range ruleQueues[sum.Name] {
+		s := q.Status()
+		sum.Waiting, sum.UnderWay, sum.WaitingBytes = sum.Waiting+s.Waiting, sum.UnderWay+s.UnderWay, sum.WaitingBytes+s.WaitingBytes
+		sum.TotalForwarded += s.TotalForwarded
+		if sum.Oldest.IsZero() || (!s.Oldest.IsZero() && s.Oldest.Before(sum.Oldest)) {
+			sum.Oldest = s.Oldest
+		}
+		if isDown := !s.Connected && s.LastError != ""; isDown && sum.Connected {
+			sum.Connected, sum.Degraded, sum.Since = false, s.Degraded, s.Since
+		}
+		if sum.Refusing = sum.Refusing || s.Refusing; s.LastErrorAt.After(sum.LastErrorAt) {
+			sum.LastError, sum.LastErrorAt = s.Name+": "+s.LastError, s.LastErrorAt
+		}
+	}
+	return sum
 }

@@ -41,7 +41,6 @@ func (set *Set) updateRules() {
 	if set.rules != nil {
 		set.rules.updatePauses()
 		set.rules.queues.updatePauses()
-		set.rules.separatePaused()
 	}
 }
 

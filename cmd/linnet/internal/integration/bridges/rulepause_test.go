@@ -43,7 +43,6 @@ func (f *fileBridges) restart() {
 	srv, log := mqtttest.NewServerWith(f.t, f.disk.Options(f.t)).Server, slog.New(slog.DiscardHandler)
 	f.Set, f.rules = New(srv, nil, log), NewRules(srv, nil, log)
 	f.rules.PauseWith(f.Set)
-	f.must(f.rules.startSeparation())
 }
 
 // bridge returns the settings of a bridge that writes the topic of its name to a directory.

@@ -3,20 +3,18 @@ package bridges
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
-	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/hooks/rules/requeue"
 )
 
-// With separate_queues, a rule's targets at each bridge run as a bridge of their own, without filters. The rule is still
-// evaluated once, and moves its output from its own queue to theirs.
+// If a rule has several destinations, its targets at each bridge run as a bridge of their own, without filters, so that
+// one that is down delays no other. The rule is still evaluated once, and moves its output from its own queue to theirs.
+// It keeps these queues if it is left with one bridge, so their messages never have to move back.
 
 // targetQueues are those bridges. The configuration of each is the name of the bridge whose target it sends to,
 // or "" after that bridge was replaced.
@@ -74,56 +72,8 @@ func (rs *Rules) hasQueues(r *config.Rule) bool {
 	})
 }
 
-// checkDrained refuses to turn off separate_queues while that would leave the messages for one of the rule's targets behind.
-func (rs *Rules) checkDrained(r *config.Rule) error {
-	if r.SeparateQueues {
-		return nil
-	}
-	if rs.named(r.Name) != nil && rs.isMovingBacklog(r.Name) {
-		return &rules.Mistake{Option: "separate_queues", Err: errors.New("the backlog of a replaced bridge is still being moved; try again later")}
-	}
-	before := *r
-	before.SeparateQueues = true
-	for _, e := range queueEntries(&before, nil) {
-		if q := rs.queues.named(e.name); q != nil {
-			if s := q.hook.Status(); s.Waiting > 0 || s.Refused > 0 {
-				return &rules.Mistake{Option: "separate_queues", Err: fmt.Errorf(
-					"%s still has messages (%d queued, %d dead-lettered); leave this setting on until they are delivered or deleted", e.name, s.Waiting, s.Refused)}
-			}
-		}
-	}
-	return nil
-}
-
-// awaitDrained waits for the delivery of the messages that have entered the queues of some rules since Prepare.
-func (rs *Rules) awaitDrained(all []*config.Rule) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	for _, r := range all {
-		for err := rs.checkDrained(r); err != nil; err = rs.checkDrained(r) {
-			if !retry.Wait(ctx.Done(), 10*time.Millisecond) {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // applyWithQueues removes queues first and adds them last, so that no target has two connections.
 func (rs *Rules) applyWithQueues(entries []entry[config.Rule, rules.HookOptions], queues []queueEntry) error {
-	var merging []*config.Rule // separate_queues is being turned off
-	for i := range entries {
-		if old := rs.named(entries[i].name); old != nil && old.config.SeparateQueues && !entries[i].config.SeparateQueues {
-			merging = append(merging, &entries[i].config)
-		}
-	}
-	if len(merging) > 0 {
-		rs.moving.Lock() // new messages stay in the rules' own queues
-		defer rs.moving.Unlock()
-		if err := rs.awaitDrained(merging); err != nil {
-			return fmt.Errorf("no rule was changed: %w", err)
-		}
-	}
 	var kept []queueEntry
 	for _, e := range queues {
 		if q := rs.queues.named(e.name); q != nil && q.config == e.config { // a replaced bridge must not get its backlog
@@ -184,85 +134,13 @@ func (rs *Rules) status(r *namedHook[config.Rule, *rules.Hook]) bridge.Status {
 	return sum
 }
 
-// queueWriter is the bridge.Target that moves messages to a target's queue. A message is done when it is stored there.
-type queueWriter struct {
-	queues *targetQueues
-	moving *sync.RWMutex
-	name   string
-	waits  func() bool // reports whether older messages are still to come from another queue; may be nil
-
-	pending chan pendingMessage
-	closed  <-chan struct{}
-	cancel  context.CancelFunc
-	worker  sync.WaitGroup
-}
-
-type pendingMessage struct {
-	*bridge.Message
-	done func(error)
-}
-
-// Open implements bridge.Target.
-func (w *queueWriter) Open(link bridge.Link) error {
-	const batchSize = 1000
-	ctx, cancel := context.WithCancel(context.Background())
-	w.pending, w.closed, w.cancel = make(chan pendingMessage, batchSize), ctx.Done(), cancel
-	link.Up()
-	w.worker.Go(func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case first := <-w.pending:
-				batch := []pendingMessage{first}
-				for range len(w.pending) {
-					batch = append(batch, <-w.pending)
-				}
-				for !w.store(ctx, batch) {
-					if !retry.Wait(ctx.Done(), time.Second) {
-						return
-					}
-				}
-			}
-		}
+// queueWriter returns the target that moves messages to a queue. waits, which may be nil, reports whether older messages
+// are still to come from another queue.
+func (rs *Rules) queueWriter(name string, waits func() bool) bridge.Target {
+	return requeue.Target(func(ctx context.Context, batch []*bridge.Message) bool {
+		return requeue.Until(ctx, func() bool {
+			q := rs.queues.named(name) // nil while it is being added
+			return q != nil && (waits == nil || !waits()) && q.hook.AddBatch(ctx, batch) == nil
+		})
 	})
-	return nil
-}
-
-// store reports whether the batch is done. A full queue, and a store that refuses writes, have their own alarms.
-func (w *queueWriter) store(ctx context.Context, batch []pendingMessage) bool {
-	if !w.moving.TryRLock() { // waiting would block Close
-		return false
-	}
-	defer w.moving.RUnlock()
-	q := w.queues.named(w.name)
-	if q == nil || w.waits != nil && w.waits() { // nil: it is being added
-		return false
-	}
-	messages := make([]*bridge.Message, len(batch))
-	for i, m := range batch {
-		messages[i] = m.Message
-	}
-	if q.hook.AddBatch(ctx, messages) != nil {
-		return false
-	}
-	for _, m := range batch {
-		m.done(nil)
-	}
-	return true
-}
-
-// Send implements bridge.Target.
-func (w *queueWriter) Send(m *bridge.Message, done func(error)) {
-	select {
-	case w.pending <- pendingMessage{m, done}:
-	case <-w.closed:
-	}
-}
-
-// Close implements bridge.Target.
-func (w *queueWriter) Close(context.Context) error {
-	w.cancel()
-	w.worker.Wait()
-	return nil
 }

@@ -14,11 +14,10 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// A rule's shared queue delivers its backlog to a bridge that replaces another. That also holds while a pause has
-// separated the rule: the queue of the replaced bridge keeps running, and moves its messages to the queues of the new
-// bridges, ahead of the rule's new messages.
+// A bridge that replaces another in a rule gets its backlog. If the rule has separate queues, the queue of the replaced
+// bridge keeps running, and moves its messages to the queues of the new bridges, ahead of the rule's new messages.
 
-// ruleBridgesNotebook has the ruleBridges of each separated rule, by name, because the file may be edited while the broker is down.
+// ruleBridgesNotebook has the ruleBridges of each rule with separate queues, by name, because the file may be edited while the broker is down.
 const ruleBridgesNotebook = "rule-bridges"
 
 // ruleBridges lists a rule's bridges. Its JSON is a storage format.
@@ -50,6 +49,20 @@ func (b ruleBridges) except(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(b.Current), func(name string) bool { return slices.Contains(names, name) })
 }
 
+// withoutMoved returns a rule's record without the replaced bridges whose queues are known to be empty.
+func (rs *Rules) withoutMoved(rule string, b ruleBridges) ruleBridges {
+	b.Replaced = maps.Clone(b.Replaced)
+	maps.DeleteFunc(b.Replaced, func(name string, _ []string) bool {
+		q := rs.queues.named(bridgeQueueName(rule, name))
+		if q == nil {
+			return false
+		}
+		s := q.hook.Status()
+		return s.WaitingMaximum > 0 && s.Waiting == 0 && s.Refused == 0 // it has no limit until the store is loaded
+	})
+	return b
+}
+
 // replacedQueues returns the names of the queues that are moved to others.
 func (b ruleBridges) replacedQueues(rule string) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(b.Replaced)) {
@@ -65,7 +78,7 @@ func (rs *Rules) replacedEntries(r *config.Rule, b ruleBridges, changed bool) (a
 		if q := rs.queues.named(e.name); changed || q == nil || q.deps == nil {
 			var to []bridge.Target
 			for _, successor := range b.except(b.Replaced[name]) {
-				to = append(to, &queueWriter{queues: &rs.queues, moving: &rs.moving, name: bridgeQueueName(r.Name, successor)})
+				to = append(to, rs.queueWriter(bridgeQueueName(r.Name, successor), nil))
 			}
 			e.options = &bridge.Options{Name: e.name, Target: rules.Several(to...), Queue: queueOf(&r.Queue), Refused: refusedOf(&r.Refused), Logger: rs.log}
 		}
@@ -103,20 +116,41 @@ func (rs *Rules) recordedBridges() map[string]ruleBridges {
 
 const bridgesNotRecorded = "cannot record the bridges of rules; the backlog of a replaced one may stay in its old queue"
 
-// recordBridges stores the records of the running rules, and deletes those of the rules that are no longer separated.
-func (rs *Rules) recordBridges(running map[string]ruleBridges, separated ruleNames) {
+// forgetBridges deletes the records of the rules that a configuration has removed, unless their queues have left messages.
+func (rs *Rules) forgetBridges(before []*namedHook[config.Rule, *rules.Hook], next *config.Config) {
+	records, configured := rs.recordedBridges(), config.RuleList.Names(next)
+	forgotten := map[string]*ruleBridges{}
+	for _, r := range before {
+		b, ok := records[r.name]
+		if !ok || slices.Contains(configured, r.name) {
+			continue
+		}
+		names := slices.AppendSeq(slices.Clone(b.Current), maps.Keys(b.Replaced))
+		if !slices.ContainsFunc(names, func(name string) bool { return rs.hasLeftMessages(bridgeQueueName(r.name, name)) }) {
+			forgotten[r.name] = nil
+		}
+	}
+	rs.recordBridges(forgotten)
+}
+
+// hasLeftMessages reports whether a queue that no longer runs may have a backlog or dead letters.
+func (rs *Rules) hasLeftMessages(queue string) bool {
+	_, hasBacklog := rs.server.Session(bridge.SessionPrefix + queue)
+	_, hasDeadLetters, err := bridge.OpenRemoved(rs.server, queue)
+	return hasBacklog || hasDeadLetters || err != nil
+}
+
+// recordBridges stores records by the name of their rule. nil deletes one.
+func (rs *Rules) recordBridges(records map[string]*ruleBridges) {
 	old := rs.recordedBridges()
 	next := maps.Clone(old)
 	var changes []mqtt.Note
-	for rule := range old {
-		if !separated[rule] {
+	for rule, b := range records {
+		if b == nil {
 			delete(next, rule)
 			changes = append(changes, mqtt.Note{Key: rule})
-		}
-	}
-	for rule, b := range running {
-		if value, err := json.Marshal(b); err == nil && !reflect.DeepEqual(b, old[rule]) {
-			next[rule], changes = b, append(changes, mqtt.Note{Key: rule, Value: value})
+		} else if value, err := json.Marshal(b); err == nil && !reflect.DeepEqual(*b, old[rule]) {
+			next[rule], changes = *b, append(changes, mqtt.Note{Key: rule, Value: value})
 		}
 	}
 	if len(changes) == 0 {

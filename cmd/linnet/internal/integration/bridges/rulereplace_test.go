@@ -48,7 +48,7 @@ func TestReplacingAPausedBridge(t *testing.T) {
 				load("ab")
 				f.must(f.Pause("a"))
 				publish(50)
-				<-time.After(3 * mergeInterval)
+				<-time.After(settleTime)
 				last := ""
 				for step := range strings.FieldsSeq(tt.steps) {
 					switch step {
@@ -57,14 +57,14 @@ func TestReplacingAPausedBridge(t *testing.T) {
 					case "pause-c":
 						f.must(f.Pause("c"))
 					case "wait":
-						<-time.After(3 * mergeInterval)
+						<-time.After(settleTime)
 					default:
 						last = step
 						load(step)
 						publish(5)
 					}
 				}
-				<-time.After(5 * mergeInterval)
+				<-time.After(settleTime)
 				for name := range strings.SplitSeq(last, "") {
 					if got := f.written(name); !slices.Equal(got, sent) {
 						t.Errorf("%s has %q of %d messages", name, got, len(sent))
@@ -73,8 +73,12 @@ func TestReplacingAPausedBridge(t *testing.T) {
 				if got := f.written("a"); len(got) > 0 {
 					t.Errorf("the paused bridge has %q", got)
 				}
-				if n := len(f.rules.queues.running()) + len(f.rules.recordedBridges()); n > 0 {
-					t.Errorf("%d queues or records are left", n)
+				load(last)
+				if n := len(f.rules.queues.running()); n != len(last) {
+					t.Errorf("%d queues are left for the bridges %q", n, last)
+				}
+				if f.load("", ""); len(f.rules.recordedBridges()) > 0 {
+					t.Errorf("the removed rule has left %v", f.rules.recordedBridges())
 				}
 			})
 		})

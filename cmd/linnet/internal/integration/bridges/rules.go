@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -32,10 +31,8 @@ type Rules struct {
 	trialSources  *rules.Sources // for trials and examples
 	config        atomic.Pointer[config.Config]
 	queues        targetQueues
-	moving        sync.RWMutex // read-locked during a write to one of the queues
-	queueOffsets  sync.Map     // by queue name: the int64 count of messages that its rule had forwarded before it existed
+	queueOffsets  sync.Map // by queue name: the int64 count of messages that its rule had forwarded before it existed
 	forwarded     ruleCounts
-	separation    separation
 	bridgeRecords ruleBridgeRecords
 	findings      findings
 	stalls        map[string]stall // by name; used only by Alarms
@@ -72,9 +69,6 @@ func (rs *Rules) Start(apply func() error) error {
 	if err := rs.server.AddHook(rs.tables, nil); err != nil {
 		return err
 	}
-	if err := rs.startSeparation(); err != nil {
-		return err
-	}
 	rs.findings.load(rs.server.Notebook("alarms"), rs.log)
 	if err := rs.server.AddHook(&rs.findings, nil); err != nil { // before the rules, so that it stops after them
 		return err
@@ -101,37 +95,20 @@ func (rs *Rules) Prepare(next *config.Config) (apply func() error, err error) {
 
 // PrepareChange is like Prepare for a configuration with the same tables, which it does not read again.
 func (rs *Rules) PrepareChange(next *config.Config) (apply func() error, err error) {
-	separated := rs.separation.current()
-	applyRules, err := rs.prepareRules(next, separated)
-	return func() error {
-		rs.separation.mu.Lock()
-		defer rs.separation.mu.Unlock()
-		rs.config.Store(next)
-		rs.forwarded.retain(next)
-		if rs.recordSeparated(next); !maps.Equal(separated, rs.separation.names) {
-			return rs.rebuild(rs.separation.names)
-		}
-		return applyRules()
-	}, err
-}
-
-func (rs *Rules) prepareRules(next *config.Config, separated ruleNames) (apply func() error, err error) {
 	var entries []entry[config.Rule, rules.HookOptions]
 	var queues []queueEntry
 	changedQueues := map[string]*bridge.Options{}
-	records := map[string]ruleBridges{}
+	records := map[string]*ruleBridges{}
 	var errs []error
 	for i, r := range next.Rules {
-		r.SeparateQueues = r.SeparateQueues || separated[r.Name]
+		record, hadQueues := rs.recordedBridges()[r.Name]
+		r.SeparateQueues = r.SeparateQueues || hadQueues || r.HasSeveralDestinations()
 		to := bridgesOf(next, &r)
 		e := entry[config.Rule, rules.HookOptions]{name: r.Name, config: r, deps: ruleDeps{to, digestOf(to...), next.TableNames()}} // first, so that the next reload notices a change made from now on
 		if old := rs.named(r.Name); old == nil || !reflect.DeepEqual(old.config, r) || !reflect.DeepEqual(old.deps, e.deps) || !rs.hasQueues(&r) {
 			o, err := rs.optionsOf(next, &r, rs.sources, rs.log, changedQueues)
 			if err == nil && r.Enabled {
 				_, err = rules.NewHook(o) // so that apply finds no error in the options
-			}
-			if err == nil {
-				err = rs.checkDrained(&r)
 			}
 			if err != nil {
 				errs = append(errs, annotateRuleError(next, i, err))
@@ -141,14 +118,19 @@ func (rs *Rules) prepareRules(next *config.Config, separated ruleNames) (apply f
 		if r.Enabled {
 			entries, queues = append(entries, e), append(queues, queueEntries(&r, changedQueues)...)
 		}
-		if r.Enabled && separated[r.Name] {
-			records[r.Name] = rs.recordedBridges()[r.Name].after(&r)
-			queues = append(queues, rs.replacedEntries(&r, records[r.Name], e.options != nil)...)
+		if r.Enabled && r.SeparateQueues {
+			records[r.Name] = new(rs.withoutMoved(r.Name, record).after(&r))
+			queues = append(queues, rs.replacedEntries(&r, *records[r.Name], e.options != nil)...)
 		}
 	}
 	return func() error {
-		rs.recordBridges(records, separated)
-		return rs.applyWithQueues(entries, queues)
+		rs.config.Store(next)
+		rs.forwarded.retain(next)
+		before := rs.running()
+		rs.recordBridges(records)
+		err := rs.applyWithQueues(entries, queues)
+		rs.forgetBridges(before, next)
+		return err
 	}, errors.Join(errs...)
 }
 
@@ -214,13 +196,22 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 	for _, e := range queueEntries(r, nil) {
 		group := combine(byQueue[e.name])
 		queues[e.name] = &bridge.Options{Name: e.name, Target: group.target, Queue: o.Queue, Refused: o.Refused, Logger: log}
-		to = append(to, namedTarget{group.name, &queueWriter{queues: &rs.queues, moving: &rs.moving, name: e.name, waits: waits}})
+		to = append(to, namedTarget{group.name, rs.queueWriter(e.name, waits)})
 	}
 	o.Target, o.TargetID = combine(to).target, destinationsID(r)
 	if followsMessages(r) {
 		o.Observer, err = rs.findings.observer(r, sources)
 	}
 	return o, err
+}
+
+// HasState reports whether a valid rule remembers anything about topics or keys.
+func HasState(r *config.Rule) bool {
+	rule, err := (&rules.HookOptions{
+		Filters: r.Filters, Watch: r.Watch, Window: r.Window, Every: r.Every, When: r.When, Value: r.Value, Split: r.Split, Per: r.Per,
+		Sources: &rules.Sources{Lookup: func(string, string) ([]byte, error) { return nil, nil }},
+	}).Rule()
+	return r.Silence > 0 || (err == nil && rule.HasState())
 }
 
 // destinationsID identifies where a rule sends to, regardless of order and payloads. Silence timers store it, so the

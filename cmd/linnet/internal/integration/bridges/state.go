@@ -15,13 +15,13 @@ import (
 // List implements rest.Bridges.
 func (set *Set) List() []apitypes.Bridge {
 	list := []apitypes.Bridge{}
+	ruleQueues := set.ruleQueues()
 	for _, b := range set.runningQueues() {
-		one, q := adapt.Bridges(b.hook).List()[0], &b.config.Queue
+		one, q := adapt.BridgeStatus(new(set.status(b.hook, ruleQueues))), &b.config.Queue
 		one.Target = b.config.Target()
 		one.WaitingMaximum, one.WaitingBytesMaximum = cmp.Or(q.MaximumMessages, one.WaitingMaximum), cmp.Or(q.MaximumBytes, one.WaitingBytesMaximum) // without a burst
 		one.Addresses, one.Filters = addressesOf(&b.config), filtersOf(&b.config)
 		one.BacklogProgress = set.backlogs.progressOf(&one)
-		one.Forwarded += set.forwardedByRules(b.name)
 		list = append(list, one)
 	}
 	return list
@@ -55,7 +55,8 @@ func (set *Set) Try(ctx context.Context, name string) (apitypes.BridgeAttempt, e
 	if b == nil {
 		return apitypes.BridgeAttempt{}, rest.ErrNoBridge
 	}
-	began, before := time.Now(), b.hook.Status()
+	ruleQueues := set.ruleQueues()
+	began, before := time.Now(), set.status(b.hook, ruleQueues)
 	if isIdle(&b.config, &before) {
 		return apitypes.BridgeAttempt{Error: "a bridge with start: lazy connects only when it has messages to send, and its queue is empty"}, nil
 	}
@@ -72,7 +73,7 @@ func (set *Set) Try(ctx context.Context, name string) (apitypes.BridgeAttempt, e
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
 	for {
-		attempt, s := apitypes.BridgeAttempt{Seconds: time.Since(began).Seconds()}, b.hook.Status()
+		attempt, s := apitypes.BridgeAttempt{Seconds: time.Since(began).Seconds()}, set.status(b.hook, ruleQueues)
 		moved := before.Waiting == 0 || s.Paused || s.Waiting < before.Waiting || s.Forwarded > before.Forwarded
 		switch {
 		case isWorking(s) && moved:

@@ -104,7 +104,7 @@ func TestItems(t *testing.T) {
 		{settings: webhook + "store: {engine: none}", change: memory},
 		{settings: "store: {engine: none}"},
 		{settings: "store: {engine: redis, redis_url: 'redis://a'}", node: "{}", change: "durability of Redis"},
-		{settings: "store: {engine: redis, redis_url: 'redis://a'}", node: `{"synced": true}`},
+		{settings: "store: {engine: redis, redis_url: 'redis://a'}", node: `{"synced": true}`, uninspected: "durability of Redis"},
 		{settings: "bridges: [{name: a, filters: [a], queue: {maximum_bytes: 1GiB}, sql: {url: 'mysql://a/b', statement: x}}]", change: "MySQL bridges"},
 		{settings: "bridges: [{name: a, filters: [a], queue: {maximum_bytes: 1GiB}, sql: {url: 'postgres://a/b', statement: x}}]"},
 		{settings: "backups: {interval: 1h}", change: "scheduled backups"},

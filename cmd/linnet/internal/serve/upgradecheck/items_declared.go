@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
 )
 
 // declaredItems concern the queues, histories and files that an operator has declared.
@@ -26,8 +27,12 @@ var declaredItems = []item{
 		text: "they can now exceed 1 GiB, and refuse publishers when they run out of space; to delete the oldest messages as before, set keep.bytes to 1GiB",
 	},
 	{
-		release: "0.9", name: "lookup tables from databases", find: inConfig(queriedTables),
-		text: "until such a table has loaded, the QoS 1 and 2 messages for its rules are now refused instead of skipped; have publishers retry",
+		release: "0.9", name: "rules with several targets", find: inConfig(rulesWithSharedQueue),
+		text: "each bridge now has its own queue and dead letters, rule:RULE:BRIDGE; use those names in scripts, and set separate_queues: true before a rollback",
+	},
+	{
+		release: "0.9", name: "rules with state", find: inConfig(rulesWithUnlimitedState),
+		text: "their state is now limited by memory instead of 10,000 keys; to keep that limit, set state.maximum_keys",
 	},
 }
 
@@ -75,6 +80,10 @@ func historiesWithoutSize(c *config.Config) []string {
 	})
 }
 
-func queriedTables(c *config.Config) []string {
-	return namesOf(c.Tables, func(t *config.Table) (string, bool) { return t.Name, t.File == "" })
+func rulesWithSharedQueue(c *config.Config) []string {
+	return namesOf(c.Rules, func(r *config.Rule) (string, bool) { return r.Name, r.HasSeveralDestinations() && !r.SeparateQueues })
+}
+
+func rulesWithUnlimitedState(c *config.Config) []string {
+	return namesOf(c.Rules, func(r *config.Rule) (string, bool) { return r.Name, r.State.MaximumKeys == 0 && bridges.HasState(r) })
 }

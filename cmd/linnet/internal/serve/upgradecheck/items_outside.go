@@ -2,6 +2,7 @@ package upgradecheck
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -30,8 +31,11 @@ func unsyncedRedis(ctx context.Context, in *Installation) ([]string, error) {
 		return nil, nil
 	}
 	var state apitypes.StoreState
-	if err := in.Get(ctx, "/store", nil, &state); err != nil || state.Synced {
+	if err := in.Get(ctx, "/store", nil, &state); err != nil {
 		return nil, err
+	}
+	if state.Synced {
+		return nil, errors.New("the running broker does not report whether Redis may evict keys")
 	}
 	return []string{"store.durability"}, nil
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
+// settleTime is enough for messages to pass all queues of a rule.
+const settleTime = 15 * time.Second
+
 var numbered = regexp.MustCompile(`message-\d+`)
 
 // written returns the numbered payloads in a bridge's files, in the order of their first appearance.
@@ -46,15 +49,12 @@ func TestPauseHoldsOnlyItsOwnTarget(t *testing.T) {
 			pausedAt := map[string]int{}
 			var forwarded int64
 			check := func() {
-				<-time.After(3 * mergeInterval)
+				<-time.After(settleTime)
 				for _, name := range targets {
 					got := f.written(name)
 					if limit, paused := pausedAt[name]; paused && len(got) > limit || !paused && !slices.Equal(got, sent) {
 						t.Fatalf("seed %d: %s has %q of %d messages; paused at %v", seed, name, got, len(sent), pausedAt)
 					}
-				}
-				if merged := len(f.rules.queues.running()) == 0; merged != (len(pausedAt) == 0) {
-					t.Fatalf("seed %d: the queues are merged: %t; paused at %v", seed, merged, pausedAt)
 				}
 			}
 			for range 25 {
@@ -102,11 +102,11 @@ func TestDropsDuringAPauseStayCounted(t *testing.T) {
 			m := &bridge.Message{Event: bridge.Published, At: time.Now(), Topic: "in", Payload: fmt.Append(nil, "message-", i)}
 			m.Properties.MessageExpiryInterval = 22
 			f.must(f.rules.named("r").hook.AddBatch(t.Context(), []*bridge.Message{m}))
-			<-time.After(mergeInterval)
+			<-time.After(5 * time.Second)
 		}
 		f.must(f.Resume("a"))
 		for _, event := range []string{"resuming", "a restart"} {
-			<-time.After(3 * mergeInterval)
+			<-time.After(settleTime)
 			var dropped int64
 			for _, n := range f.rules.List()[0].Dropped {
 				dropped += n
@@ -118,4 +118,31 @@ func TestDropsDuringAPauseStayCounted(t *testing.T) {
 			f.load(f.bridge("a", "a"), rule)
 		}
 	})
+}
+
+// A bridge keeps its queue, with the backlog, when it becomes the only target.
+func TestRemovingTheOtherTargetsKeepsABacklog(t *testing.T) {
+	t.Parallel()
+	for _, restart := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFileBridges(t)
+			f.load(f.bridge("a", "a"), "{name: r, filters: [in], to: [{publish: out}, {bridge: a}]}")
+			f.must(f.Pause("a"))
+			f.must(f.server.Publish("in", []byte("message-0"), false, 1))
+			if <-time.After(settleTime); restart {
+				f.restart()
+			}
+			f.load(f.bridge("a", "a"), "{name: r, filters: [in], to: [{bridge: a}]}")
+			f.must(f.server.Publish("in", []byte("message-1"), false, 1))
+			<-time.After(settleTime)
+			if b := f.List()[0]; b.Waiting != 2 || b.Oldest.IsZero() {
+				t.Errorf("the bridge shows %d queued since %v, want the rule's 2", b.Waiting, b.Oldest)
+			}
+			f.must(f.Resume("a"))
+			<-time.After(settleTime)
+			if got := f.written("a"); !slices.Equal(got, []string{"message-0", "message-1"}) {
+				t.Errorf("restart %t: the bridge has %q", restart, got)
+			}
+		})
+	}
 }
