@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -207,6 +208,8 @@ func (s *followerAPI) answer(w http.ResponseWriter, r *http.Request) {
 		if !s.gateway.passesHealthCheck(r) {
 			writeProblem(w, http.StatusServiceUnavailable, s.gateway.whyUnavailable())
 		}
+	case isFromDashboard(r): // as plain text, which the page treats like a proxy's error: it waits, and keeps its login
+		http.Error(w, "this node cannot reach a cluster leader", http.StatusServiceUnavailable)
 	case s.member != nil:
 		s.api.Load().ServeHTTP(w, r)
 	case isAboutNode(r):
@@ -214,6 +217,11 @@ func (s *followerAPI) answer(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path != "/healthz":
 		writeProblem(w, http.StatusServiceUnavailable, s.gateway.whyUnavailable())
 	}
+}
+
+// isFromDashboard reports whether a request needs the dashboard's logins, which only the leader can verify.
+func isFromDashboard(r *http.Request) bool {
+	return r.URL.Path == "/login" || strings.HasPrefix(r.URL.Path, "/api/") && strings.Contains(r.Header.Get("Cookie"), "linnet_")
 }
 
 // openLocked creates the API, replacing any previous one. s.mu must be held.

@@ -41,7 +41,11 @@ func TestLoginWithoutLeader(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		req.SetBasicAuth(user, secret)
+		if user == "" {
+			req.Header.Set("Cookie", "linnet_0123="+secret)
+		} else {
+			req.SetBasicAuth(user, secret)
+		}
 		if err := req.Write(client); err != nil {
 			t.Fatal(err)
 		}
@@ -87,6 +91,9 @@ func TestLoginWithoutLeader(t *testing.T) {
 	}
 	if s.update(cfg); ask("her own long password") != http.StatusUnauthorized {
 		t.Error("a removed account can still log in")
+	}
+	if user = ""; ask("token") != http.StatusServiceUnavailable {
+		t.Error("a dashboard is told that its login has ended")
 	}
 }
 
