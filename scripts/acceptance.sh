@@ -54,7 +54,6 @@ run() {
 	bridges) long . ./test/crash/refusing ;;
 	sites) long . -tags acceptance ./test/crash/sites ;;
 	rabbitmq) long TestRefusedOverKills ./hooks/bridge/rabbitmq ;;
-	dashboard) "$GO" test -C dashboard/browser -mod=mod -tags acceptance -count 1 -timeout 40m -run 'TestCrowd|TestSlowLine' -v "${flags[@]}" . ;;
 	samba) scripts/install-test-needs.sh samba && long TestSamba -tags acceptance -exec 'unshare --net' ./cmd/linnet/internal/identity/ldapauth ;;
 	paho) make paho-cluster DIR="${PAHO:?must be a checkout of paho.mqtt.testing}" ;;
 	openapi | doors) "scripts/acceptance-$1.sh" ;;

@@ -6,6 +6,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -182,6 +183,56 @@ func (p *tab) holds() map[string]float64 {
 		}
 	}
 	return least
+}
+
+// With 50,000 users, sessions and bans, each list appears and finds its last entry within two seconds.
+func TestCrowdedLists(t *testing.T) {
+	const size = 50_000
+	name := func(i int) string { return fmt.Sprintf("device-%05d", i) }
+	var users, passwords strings.Builder
+	for i := range size {
+		fmt.Fprintf(&users, "%s\n", name(i))
+		fmt.Fprintf(&passwords, "file-%s:%s\n", name(i), mosquittoHash)
+	}
+	b := startBroker(t, "--password-file", configured(t, passwords.String()), "--config", configured(t, "access: {user_database: true, anonymous: loopback}\n"))
+	var workers sync.WaitGroup
+	for first := range 50 {
+		workers.Go(func() {
+			for i := first; i < size; i += 50 {
+				o := client.Options{URL: b.urls[0], ClientID: name(i), KeepSession: true}
+				o.Properties.SessionExpiryInterval = 3600
+				c, err := client.Dial(t.Context(), o)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				_ = c.Disconnect(t.Context(), packets.CodeSuccess) // the count below shows that the session stays
+				b.api("POST", "bans", `{"client_id":"banned-`+name(i)+`"}`, nil)
+			}
+		})
+	}
+	workers.Wait()
+	p := logIn(t, b)
+	p.open("#/users")
+	p.importFile("users.csv", "username\n"+users.String())
+	p.see("main", "Created 50,000 users")
+	for _, list := range []struct{ page, search, text string }{
+		{"#/clients", "Search clients", "50,000 clients"}, {"#/bans", "Search bans", "50,000 bans"},
+		{"#/users/users", "Search users", "Next"}, {"#/users/file", "Search users", "50,000 users"},
+	} {
+		began := time.Now()
+		p.open(list.page)
+		p.see("main", list.text)
+		p.see("tbody", name(0))
+		opened := time.Since(began)
+		p.fill(list.search, name(size-1))
+		p.see("tbody", name(size-1))
+		found := time.Since(began) - opened
+		t.Logf("%s: opened in %v, searched in %v", list.page, opened, found)
+		if max(opened, found) > 2*time.Second {
+			t.Errorf("%s: want 2 s at most", list.page)
+		}
+	}
 }
 
 // The login form comes in two seconds at 20 kB/s, with 150 ms for each answer.

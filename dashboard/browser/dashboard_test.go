@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
@@ -32,6 +33,23 @@ func TestLogin(t *testing.T) {
 	p.see("main", "Healthy")
 	p.click("Log out")
 	p.see("main", "Password")
+}
+
+// A login expires with its API key. An open page then asks for another login, and continues where it was.
+func TestLoginExpires(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	p := openTab(t, b.page+"#/topics?topic=room")
+	p.until("the pages, so that the login is quick", `(await import('./dashboard/main.js')) && field('Username')`)
+	var key struct{ Token string }
+	b.api("POST", "keys", `{"name":"shift","scopes":["read"],"expires":"`+time.Now().Add(patience/2).Format(time.RFC3339)+`"}`, &key)
+	p.logInAs("shift", key.Token)
+	p.see("[role=alert]", "Your login has ended")
+	p.fill("Password or API key", key.Token)
+	p.click("Log in")
+	p.gone("[role=alert]", "Your login has ended")
+	p.logInAs("admin", b.secret())
+	p.see(".detail", "No messages since you opened")
 }
 
 // The clock of a browser may be another than the broker's.

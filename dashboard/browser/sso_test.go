@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -165,24 +164,12 @@ func TestSingleSignOnInCluster(t *testing.T) {
 	issuer, startProvider := newProvider(t)
 	config := ssoConfig(t, issuer)
 	peers := []string{testport.Address(t), testport.Address(t), testport.Address(t)}
-	startNode := func(args ...string) (page string) {
-		admin := testport.Address(t)
-		node := exec.CommandContext(t.Context(), program, append([]string{
-			"serve", "--config", config, "--host", "127.0.0.1", "--port", "0", "--wsport", "0", "--admin", admin, "--data", filepath.Join(t.TempDir(), "data"),
-		}, args...)...)
-		node.Stderr = t.Output()
-		if err := node.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = node.Wait() }) // it was killed
-		return "http://" + admin + "/"
-	}
 	var pages []string
 	for _, peer := range peers {
-		pages = append(pages, startNode("--cluster", peer, "--cluster-peers", strings.Join(peers, ",")))
+		pages = append(pages, startNode(t, config, "--cluster", peer, "--cluster-peers", strings.Join(peers, ",")).page)
 		awaitResponse(t, pages[0]+"api/v1/cluster", 200, "") // at first, without a leader
 	}
-	pages = append(pages, startNode("--cluster-join", peers[0]))
+	pages = append(pages, startNode(t, config, "--cluster-join", peers[0]).page)
 	startProvider(pages...)
 	for _, page := range pages {
 		awaitResponse(t, page+"login", 200, "proxy:bob")

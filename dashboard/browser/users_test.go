@@ -279,14 +279,16 @@ func TestUsersImportAndSearch(t *testing.T) {
 	p.see("main", "No matching users")
 }
 
+// mosquittoHash is the hash of "her password".
+const mosquittoHash = "$7$101$bGlubmV0LXNhbHQh$oaBHix4R7ii99DJNKeoS0N5agQ0TDR0ZXeXzd6uIq4rPOv1mNJBUOrrznQji0/QwZpC4uyCkECL6rtAa5jasCQ=="
+
 func TestUsersImportPasswordFile(t *testing.T) {
 	t.Parallel()
 	b, p := openUsers(t)
 	b.api("POST", "user-database/users", `{"username":"ann","description":"stays"}`, nil)
-	const hash = "$7$101$bGlubmV0LXNhbHQh$oaBHix4R7ii99DJNKeoS0N5agQ0TDR0ZXeXzd6uIq4rPOv1mNJBUOrrznQji0/QwZpC4uyCkECL6rtAa5jasCQ==" // of "her password"
-	p.importFile("passwd", "ann:"+hash+"\nbob:not hashed\n")
+	p.importFile("passwd", "ann:"+mosquittoHash+"\nbob:not hashed\n")
 	p.see("main", "nothing was imported: line 2")
-	p.importFile("passwd", "# from Mosquitto\r\nann:"+hash+"\r\n<img src=x>:"+hash+":read-only\r\n")
+	p.importFile("passwd", "# from Mosquitto\r\nann:"+mosquittoHash+"\r\n<img src=x>:"+mosquittoHash+":read-only\r\n")
 	p.see("main", "1 user, added: <img src=x>")
 	p.until("a merge", `field('Keep fields that the file omits').checked`)
 	b.expectStored("users/ann", "description", "stays")
