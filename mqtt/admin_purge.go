@@ -9,6 +9,7 @@ import (
 	"hash/maphash"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/delayed"
@@ -52,7 +53,25 @@ type PurgeOptions struct {
 	// rule, a bridge or a delay may still publish another copy of it; delete a retained one on a bridge's remote broker too.
 	// Of a collector's messages, it selects all that are not in flight.
 	Sent bool
+	// IDs, if not empty, selects only the messages of ClientID's session with these QueuedMessage.IDs.
+	IDs []string
+	// QueuedUntil, if not zero, leaves out the messages whose QueuedMessage.QueuedAt is later.
+	QueuedUntil time.Time
+	// Limit, if not 0, is the most messages to remove. A session's oldest go first.
+	Limit int
+	// DryRun only counts the messages.
+	DryRun bool
 }
+
+// purgeRequest is a purge of one or all sessions.
+type purgeRequest struct {
+	PurgeOptions
+	ids      map[string]bool
+	selected atomic.Int64 // for Limit
+}
+
+// mayRemove reports whether Limit allows one more message.
+func (r *purgeRequest) mayRemove() bool { return r.Limit == 0 || r.selected.Add(1) <= int64(r.Limit) }
 
 // PurgeQueue removes the messages of a client or collector that match a topic filter ("" for all) and have not been sent. It
 // returns when that is on disk. The session keeps its subscriptions and its connection.
@@ -72,26 +91,35 @@ func (s *Server) Purge(ctx context.Context, o PurgeOptions) (PurgeResult, error)
 	switch {
 	case o.ClientID != "":
 		return s.purgeWith(ctx, &o, s.purgeOne)
+	case len(o.IDs) > 0:
+		return PurgeResult{}, errors.New("mqtt: a purge of messages by their IDs needs a client ID")
 	case o.Filter == "":
 		return PurgeResult{}, errors.New("mqtt: a purge of all sessions needs a topic filter")
 	}
 	return s.purgeWith(ctx, &o, s.purgeAll)
 }
 
-func (s *Server) purgeWith(ctx context.Context, o *PurgeOptions, run func(context.Context, *PurgeOptions) (PurgeResult, error)) (PurgeResult, error) {
+func (s *Server) purgeWith(ctx context.Context, o *PurgeOptions, run func(context.Context, *purgeRequest) (PurgeResult, error)) (PurgeResult, error) {
 	if err := validPurgeFilter(o.Filter); err != nil {
 		return PurgeResult{}, err
 	}
-	result, err := run(ctx, o)
+	request := &purgeRequest{PurgeOptions: *o, ids: make(map[string]bool)}
+	for _, id := range o.IDs {
+		request.ids[id] = true
+	}
+	result, err := run(ctx, request)
 	if err != nil {
 		return PurgeResult{}, err
+	}
+	if o.DryRun {
+		return result, nil
 	}
 	s.log.Info("queue purged", "client_id", o.ClientID, "filter", o.Filter, "removed", result.Removed, "sent", result.Sent,
 		"may_have_arrived", result.MayHaveArrived, "in_bridges", result.InBridges, "delayed", result.Delayed)
 	return result, nil
 }
 
-func (s *Server) purgeOne(ctx context.Context, o *PurgeOptions) (PurgeResult, error) {
+func (s *Server) purgeOne(ctx context.Context, o *purgeRequest) (PurgeResult, error) {
 	sess, err := s.clientSession(ctx, o.ClientID)
 	if err != nil {
 		return PurgeResult{}, err
@@ -106,7 +134,7 @@ func (s *Server) purgeOne(ctx context.Context, o *PurgeOptions) (PurgeResult, er
 const concurrentPurges = 32
 
 // purgeAll continues after an error, so that one unreadable queue does not keep a command in all others.
-func (s *Server) purgeAll(ctx context.Context, o *PurgeOptions) (total PurgeResult, first error) {
+func (s *Server) purgeAll(ctx context.Context, o *purgeRequest) (total PurgeResult, first error) {
 	if err := s.awaitClosed(ctx, s.serving); err != nil {
 		return total, err
 	}
@@ -160,8 +188,8 @@ func (s *Server) countDelayed(ctx context.Context, filter string) (n int, err er
 }
 
 // countInBridge counts the matching messages in a bridge's session, and removes none.
-func (s *session) countInBridge(ctx context.Context, o *PurgeOptions) (PurgeResult, error) {
-	p := purge{session: s, filter: o.Filter, seed: maphash.MakeSeed()}
+func (s *session) countInBridge(ctx context.Context, o *purgeRequest) (PurgeResult, error) {
+	p := purge{session: s, request: o, seed: maphash.MakeSeed()}
 	err := p.findRetransmitted(ctx, func(e *queueEntry) {
 		if p.mayMatch(e.msg) {
 			p.result.InBridges++
@@ -183,9 +211,9 @@ func (s *session) mayHaveMessages() bool {
 	return s.queued() > 0 || s.window.used > 0 || (s.backlog != nil && len(s.backlog.leaving) > 0)
 }
 
-func (s *session) purge(ctx context.Context, o *PurgeOptions) (PurgeResult, error) {
+func (s *session) purge(ctx context.Context, o *purgeRequest) (PurgeResult, error) {
 	defer s.sendWaiting()
-	p := purge{session: s, filter: o.Filter, removesSent: o.Sent, seed: maphash.MakeSeed()}
+	p := purge{session: s, request: o, seed: maphash.MakeSeed()}
 	if err := p.run(ctx); err != nil {
 		return PurgeResult{}, fmt.Errorf("purge of the queue of %q is incomplete; repeat it: %w", s.clientID, err)
 	}
@@ -207,13 +235,12 @@ func validPurgeFilter(filter string) error {
 
 // purge is the purge of one session.
 type purge struct {
-	session     *session
-	filter      string
-	removesSent bool
-	result      PurgeResult
+	session *session
+	request *purgeRequest
+	result  PurgeResult
 
 	// retransmitted has hashes of the messages with DUP. While these stay, removing their first copy would withdraw nothing.
-	// The value is true if one stays even with removesSent.
+	// The value is true if one stays even with PurgeOptions.Sent.
 	retransmitted map[uint64]bool
 	seed          maphash.Seed
 	// finalBefore has, for each collector with messages here, the sequence number before which it will not publish them again.
@@ -243,7 +270,7 @@ func (p *purge) run(ctx context.Context) error {
 	if s.backlog == nil {
 		return nil
 	}
-	return s.dropStored(ctx, DropPurged, p.removes)
+	return s.dropStored(ctx, DropPurged, func(e *queueEntry) bool { return p.removes(e, e.seq) })
 }
 
 // findRepeats finds the messages of which the client may get another copy. Such a copy moves from a rule's queue to the
@@ -253,7 +280,7 @@ func (p *purge) findRepeats(ctx context.Context) error {
 	p.finalBefore = make(map[resultSource]uint64)
 	err := p.findRetransmitted(ctx, func(e *queueEntry) {
 		p.recordRetained(e)
-		if isFromCollector(e.msg) && (!e.maybeSent || p.removesSent) && p.mayMatch(e.msg) {
+		if isFromCollector(e.msg) && (!e.maybeSent || p.request.Sent) && p.mayMatch(e.msg) {
 			p.finalBefore[p.sourceOf(e)] = max(p.finalBefore[p.sourceOf(e)], e.seq+1)
 		}
 	})
@@ -349,10 +376,10 @@ func (p *purge) addRetransmitted(m *Message, stays bool) {
 }
 
 func (p *purge) mayMatch(m *Message) bool {
-	return p.filter == "" || m == zeroCopyPlaceholder || topics.Match(p.filter, m.Topic)
+	return p.request.Filter == "" || m == zeroCopyPlaceholder || topics.Match(p.request.Filter, m.Topic)
 }
 
-// findCopy reports whether m has a copy with DUP, and whether that stays even with removesSent.
+// findCopy reports whether m has a copy with DUP, and whether that stays even with PurgeOptions.Sent.
 func (p *purge) findCopy(m *Message) (found, stays bool) {
 	if len(p.retransmitted) == maximumRetransmitted {
 		return true, true
@@ -361,18 +388,27 @@ func (p *purge) findCopy(m *Message) (found, stays bool) {
 	return found, stays
 }
 
+// selects reports whether the request applies to an entry with a cursor.
+func (p *purge) selects(e *queueEntry, cursor uint64) bool {
+	r := p.request
+	if !r.QueuedUntil.IsZero() && e.queuedTime(p.session.server.clock).After(r.QueuedUntil) {
+		return false
+	}
+	return p.mayMatch(e.msg) && (len(r.ids) == 0 || r.ids[e.id(cursor)])
+}
+
 // removes counts an entry, and reports whether to remove it. It also completes e.maybeSent. session.mu is held.
-func (p *purge) removes(e *queueEntry) bool {
-	if !p.mayMatch(e.msg) || p.session.ended {
+func (p *purge) removes(e *queueEntry, cursor uint64) bool {
+	if !p.selects(e, cursor) || p.session.ended {
 		return false
 	}
 	isRetained := e.msg.Retain && p.session.server.retained.hasCopyOf(e.msg)
 	mayBeRepeated := isFromCollector(e.msg) && e.seq >= p.finalBefore[p.sourceOf(e)]
 	hasCopy, copyStays := p.findCopy(e.msg)
 	e.maybeSent = e.maybeSent || mayBeRepeated || hasCopy || (!isRetained && p.mayBeDownloaded(e))
-	canWithdraw := p.removesSent && e.qos < 2 && p.session.isOffline() && !mayBeRepeated && !copyStays
+	canWithdraw := p.request.Sent && e.qos < 2 && p.session.isOffline() && !mayBeRepeated && !copyStays
 	if !p.session.belongsToClient() { // it is always connected, so only what it has now is out of reach
-		canWithdraw = p.removesSent && !e.inFlight && e.state == unused
+		canWithdraw = p.request.Sent && !e.inFlight && e.state == unused
 	}
 	switch {
 	case e.maybeSent && !canWithdraw:
@@ -381,12 +417,13 @@ func (p *purge) removes(e *queueEntry) bool {
 		p.result.Shared++
 	case isRetained:
 		p.result.Retained++
+	case !p.request.mayRemove():
 	case e.maybeSent:
 		p.result.MayHaveArrived++
-		return true
+		return !p.request.DryRun
 	default:
 		p.result.Removed++
-		return true
+		return !p.request.DryRun
 	}
 	return false
 }
@@ -396,7 +433,7 @@ func (p *purge) dropInMemory() {
 	s.mu.Lock()
 	defer s.unlock()
 	for _, d := range s.unstoredInflight() {
-		if e := d.entry(); p.removes(&e) {
+		if e := d.entry(); p.removes(&e, d.seq) {
 			s.removeInflight(d)
 			s.discardEntry(&e, DropPurged)
 		}
@@ -404,7 +441,7 @@ func (p *purge) dropInMemory() {
 	var e queueEntry
 	removes := func(d *delivery) bool {
 		e = d.entry()
-		return p.removes(&e)
+		return p.removes(&e, memoryCursor+d.seq)
 	}
 	s.queue.dropWhere(removes, func(d delivery) {
 		s.countQueued(-1, d)

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"math/bits"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +17,8 @@ import (
 
 // QueuedMessage is a message that a session's client has not acknowledged.
 type QueuedMessage struct {
+	// ID identifies the message in its session, for PurgeOptions.IDs. It can change when the message is sent.
+	ID string
 	// Packet has the QoS of the delivery (for a collector, as published), and the remaining Message Expiry Interval, which
 	// is 0 if it has expired. Its payload must not be changed.
 	Packet *packets.Publish
@@ -99,10 +103,9 @@ func (l *queueListing) add(e queueEntry, cursor uint64) bool {
 	}
 	l.bytes += e.msg.size()
 	e.retain = e.msg.Retain
-	if at := e.arrivalTime(); at != 0 && e.queuedAt.IsZero() { // it is not in the store
-		e.queuedAt = l.clock.Wall(at)
+	m := QueuedMessage{
+		ID: e.id(cursor), Packet: e.packet(l.clock.Now()), Publisher: e.msg.Origin, Sent: e.maybeSent, Shared: e.shared, QueuedAt: e.queuedTime(l.clock),
 	}
-	m := QueuedMessage{Packet: e.packet(l.clock.Now()), Publisher: e.msg.Origin, Sent: e.maybeSent, Shared: e.shared, QueuedAt: e.queuedAt}
 	if l.isCollected {
 		if about, err := TakeCollected(m.Packet); err == nil {
 			m.Packet.QoS, m.Packet.Retain, m.Publisher = about.QoS, about.Retain, about.ClientID
@@ -160,4 +163,18 @@ func (s *session) unstoredInflight() (list []*delivery) {
 // entry describes a delivery that is not in a backlog.
 func (d *delivery) entry() queueEntry {
 	return queueEntry{delivery: *d, maybeSent: d.state != unused, dup: d.queued() && d.state == unsent, shared: d.group != nil}
+}
+
+// id returns QueuedMessage.ID. It has a checksum, because a later session with the same ClientID uses the cursors again.
+func (e *queueEntry) id(cursor uint64) string {
+	sum := crc32.Update(crc32.ChecksumIEEE([]byte(e.msg.Topic)), crc32.IEEETable, e.msg.Payload)
+	return fmt.Sprintf("%x-%08x", bits.RotateLeft64(cursor, 1), sum) // the rotation shortens memoryCursor
+}
+
+// queuedTime returns QueuedMessage.QueuedAt.
+func (e *queueEntry) queuedTime(c clock.Clock) time.Time {
+	if at := e.arrivalTime(); at != 0 && e.queuedAt.IsZero() { // it is not in the store
+		return c.Wall(at)
+	}
+	return e.queuedAt
 }

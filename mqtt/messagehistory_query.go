@@ -110,11 +110,46 @@ func messageOf(e *history.Entry) Message {
 // DeleteMessageHistory deletes the messages on topics that match a filter from all histories. It returns the
 // number deleted, even after an error. Retained messages and messages queued for a session are not affected.
 func (s *Server) DeleteMessageHistory(ctx context.Context, filter string) (deleted int64, err error) {
+	return s.DeleteMessageHistoryUntil(ctx, filter, s.MessageHistoryTime())
+}
+
+// MessageHistoryTime returns a time that separates the messages recorded so far from all later ones, even if the clock changes.
+func (s *Server) MessageHistoryTime() time.Time {
+	s.loadOrLog()
+	return s.histories.Latest().Wall()
+}
+
+// DeleteMessageHistoryUntil is like DeleteMessageHistory, but keeps what was recorded after a MessageHistoryTime.
+func (s *Server) DeleteMessageHistoryUntil(ctx context.Context, filter string, until time.Time) (deleted int64, err error) {
 	if err = errors.Join(validPlainFilter(filter), s.prepare()); err == nil {
-		deleted, err = s.histories.Delete(ctx, filter)
+		deleted, err = s.histories.DeleteUntil(ctx, filter, history.TimeOf(until))
 	}
 	if err != nil {
 		return deleted, fmt.Errorf("delete history of %.200q: %w", filter, err)
 	}
 	return deleted, nil
+}
+
+// CountMessageHistory returns how many messages DeleteMessageHistoryUntil would delete.
+func (s *Server) CountMessageHistory(ctx context.Context, filter string, until time.Time) (n int64, err error) {
+	if err = errors.Join(validPlainFilter(filter), s.prepare()); err == nil {
+		n, err = s.histories.Count(ctx, filter, history.TimeOf(until))
+	}
+	if err != nil {
+		return 0, fmt.Errorf("count history of %.200q: %w", filter, err)
+	}
+	return n, nil
+}
+
+// CountBeyondLimits returns how many stored messages of the history with h's name would be deleted, or no longer be
+// readable, if it had h's limits. With MaximumMessages, it reads the whole history.
+func (s *Server) CountBeyondLimits(ctx context.Context, h MessageHistory) (n int64, err error) {
+	h.MaximumBytes = h.SizeLimit()
+	if err = s.prepare(); err == nil {
+		n, err = s.histories.CountBeyond(ctx, history.Config(h))
+	}
+	if err != nil {
+		return 0, fmt.Errorf("count history %q: %w", h.Name, err)
+	}
+	return n, nil
 }

@@ -41,7 +41,7 @@ func (api *nodeAPI) backupFileOperations(a huma.API) {
 		id: "listBackups", method: http.MethodGet, path: "/backups", scope: apitypes.ScopeAdmin, tag: "node", summary: "List backups, newest first",
 	}, api.listBackups)
 	register(a, operation{
-		id: "deleteBackup", method: http.MethodDelete, path: "/backups/{name}", scope: apitypes.ScopeAdmin, tag: "node", summary: "Delete a backup",
+		id: "deleteBackup", method: http.MethodDelete, path: "/backups/{name}", scope: apitypes.ScopeAdmin, tag: "node", summary: "Delete a backup", asks: true,
 		errors: []int{http.StatusNotFound},
 	}, api.deleteBackup)
 	download := (&operation{
@@ -82,6 +82,9 @@ func (api *nodeAPI) deleteBackup(ctx context.Context, in *backupName) (*struct{}
 	addAudit(ctx, slog.String("name", in.Name))
 	if api.options.Backups == nil {
 		return nil, backupProblem(fs.ErrNotExist)
+	}
+	if err := Confirm(ctx, apitypes.BackupDeleted.Of(in.Name)); err != nil {
+		return nil, err
 	}
 	return nil, backupProblem(api.options.Backups.Delete(in.Name))
 }

@@ -51,6 +51,7 @@ type removeBanInput struct {
 
 // banAPI implements the operations for bans.
 type banAPI struct {
+	server     *mqtt.Server
 	bans       Bans
 	hasTenants bool
 }
@@ -73,7 +74,7 @@ func (api *banAPI) register(a huma.API) {
 		return respond(list), nil
 	})
 	register(a, operation{
-		id: "addBan", method: http.MethodPost, path: "/bans", scope: apitypes.ScopeAdmin, tag: "bans", edits: bans,
+		id: "addBan", method: http.MethodPost, path: "/bans", scope: apitypes.ScopeAdmin, tag: "bans", edits: bans, asks: true,
 		summary: "Ban clients and disconnect them", description: "Replaces a ban with the same criteria.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotImplemented},
 	}, api.addBan)
@@ -105,7 +106,24 @@ func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*apitypes.Warni
 	if api.hasTenants && owner == "" && b.Tenant == "" && b.ClientID+b.Username != "" {
 		warnings = append(warnings, "the ban applies to this name in all tenants; to confine it to one, specify the tenant")
 	}
+	if err := confirmComputed(ctx, func() ([]apitypes.Effect, error) { return api.banEffects(b) }); err != nil {
+		return nil, err
+	}
 	return Warn(warnings), problemOf(api.bans.Add(b))
+}
+
+// banEffects counts the connected clients that a ban matches. A client ID without a tenant means that ID in all tenants.
+func (api *banAPI) banEffects(b apitypes.Ban) ([]apitypes.Effect, error) {
+	q, err := (&ClientSelection{Username: b.Username, Address: b.Network, Connected: "true"}).query(tenantView{}, PageInput{})
+	if err != nil || b.ClientID+b.Username+b.Network == "" {
+		return nil, nil //nolint:nilerr // adding the ban reports it
+	}
+	q.Tenant = b.Tenant
+	sessions, err := allSessions(api.server, q)
+	return []apitypes.Effect{disconnections(slices.DeleteFunc(sessions, func(s mqtt.SessionInfo) bool {
+		_, local := mqtt.SplitClientID(s.ClientID)
+		return b.ClientID != "" && b.ClientID != s.ClientID && b.ClientID != local
+	}))}, err
 }
 
 func (api *banAPI) removeBan(ctx context.Context, in *removeBanInput) (*struct{}, error) {

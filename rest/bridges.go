@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -84,10 +85,15 @@ func (api *bridgeAPI) bridgeOperations(a huma.API) {
 		return nil, api.withBridge(ctx, in, Bridges.Pause)
 	})
 	register(a, operation{
-		id: "resumeBridge", method: http.MethodPost, path: "/bridges/{name}/resume", scope: apitypes.ScopeAdmin, tag: "bridges",
+		id: "resumeBridge", method: http.MethodPost, path: "/bridges/{name}/resume", scope: apitypes.ScopeAdmin, tag: "bridges", asks: true,
 		summary: "Resume forwarding", status: http.StatusNoContent, errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *bridgeInput) (*struct{}, error) {
-		return nil, api.withBridge(ctx, in, Bridges.Resume)
+		return nil, api.withBridge(ctx, in, func(all Bridges, name string) error {
+			if err := Confirm(ctx, resumeEffect(all.List(), name)); err != nil {
+				return err
+			}
+			return all.Resume(name)
+		})
 	})
 	register(a, operation{
 		id: "tryBridge", method: http.MethodPost, path: "/bridges/{name}/try", scope: apitypes.ScopeAdmin, tag: "bridges",
@@ -113,4 +119,15 @@ func (api *bridgeAPI) withBridge(ctx context.Context, in *bridgeInput, f func(Br
 		return problemOf(ErrNoBridge)
 	}
 	return problemOf(f(api.bridges, in.Name))
+}
+
+// resumeEffect counts the backlog of a paused bridge, including its priority queue.
+func resumeEffect(all []apitypes.Bridge, name string) apitypes.Effect {
+	var queued int64
+	for i := range all {
+		if b := &all[i]; b.Paused && (b.Name == name || strings.HasPrefix(b.Name, name+"~")) {
+			queued += int64(b.Waiting)
+		}
+	}
+	return apitypes.BridgeResumed.Counting(queued, name)
 }

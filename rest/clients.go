@@ -15,6 +15,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -130,6 +131,7 @@ type clientAPI struct {
 	recorder  *recorder.Recorder
 	principal principals
 	users     DeviceUsers // may be nil
+	bans      Bans        // may be nil
 
 	onRetired []func(ctx context.Context, clientID string) error
 }
@@ -172,21 +174,60 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		return nil, problemOf(api.server.Disconnect(viewOf(ctx).fullID(in.ClientID), code, in.Body.Reason))
 	})
 	register(a, operation{
-		id: "deleteClient", method: http.MethodDelete, path: "/clients/{client_id}", scope: apitypes.ScopeAdmin, tag: "clients",
+		id: "deleteClient", method: http.MethodDelete, path: "/clients/{client_id}", scope: apitypes.ScopeAdmin, tag: "clients", asks: true,
 		summary:     "Delete a session",
 		description: "Closes the connection and permanently deletes the session with its subscriptions and queued messages.",
 		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *ClientInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID))
+		if err := Confirm(ctx, api.sessionEffects(ctx, in.ClientID)...); err != nil {
+			return nil, err
+		}
 		return nil, problemOf(api.deleteSession(ctx, viewOf(ctx).fullID(in.ClientID)))
 	})
 	register(a, operation{
-		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: apitypes.ScopeAdmin, tag: "clients",
+		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: apitypes.ScopeAdmin, tag: "clients", asks: true,
 		summary: "Delete the sessions that match a selection",
 		description: "Works like deleteClient, one page at a time. Repeat the request with the returned cursor until no cursor is returned. At least one of " +
 			"search, username, listener, address, tenant and connected is required. The queues of consumer groups and former members are skipped, and for a tenant, " +
-			"sessions with messages on reserved topics.",
+			"sessions with messages on reserved topics." + wholeSelectionDoc,
 	}, api.deleteClients)
+	register(a, operation{
+		id: "deleteListedClients", method: http.MethodPost, path: "/sessions/delete", scope: apitypes.ScopeAdmin, tag: "clients", asks: true,
+		summary: "Delete the sessions with the given client IDs", errors: []int{http.StatusServiceUnavailable},
+		description: "Skips the IDs without a session, and those that deleteClients skips.",
+	}, api.deleteListedClients)
+}
+
+type deleteListedInput struct {
+	Body struct {
+		ClientIDs []string `json:"client_ids" minItems:"1" maxItems:"10000" nullable:"false"`
+	}
+}
+
+func (api *clientAPI) deleteListedClients(ctx context.Context, in *deleteListedInput) (*body[apitypes.DeletedPage], error) {
+	var sessions []mqtt.SessionInfo
+	slices.Sort(in.Body.ClientIDs)
+	for _, id := range slices.Compact(in.Body.ClientIDs) {
+		if s, found := api.server.Session(viewOf(ctx).fullID(id)); found && !isProtectedSession(s.ClientID) {
+			sessions = append(sessions, s)
+		}
+	}
+	if err := confirmDeletionOf(ctx, sessions); err != nil {
+		return nil, err
+	}
+	deleted, err := api.deleteSessions(ctx, sessions)
+	addAudit(ctx, slog.String("client_ids", textfile.Excerpt(strings.Join(in.Body.ClientIDs, " "), 1000)), slog.Int("deleted", deleted))
+	return respond(apitypes.DeletedPage{Deleted: deleted}), problemOf(err)
+}
+
+// isProtectedSession reports whether a session is deleted only by a request for it alone.
+func isProtectedSession(clientID string) bool {
+	return strings.HasPrefix(clientID, mqtt.ConsumerGroupPrefix) || mqtt.IsMemberQueue(clientID)
+}
+
+func confirmDeletionOf(ctx context.Context, sessions []mqtt.SessionInfo) error {
+	return Confirm(ctx, deletionEffects(apitypes.SessionsDeleted.Counting(int64(len(sessions)), ""), sessions...)...)
 }
 
 func (api *clientAPI) deleteClients(ctx context.Context, in *deleteClientsInput) (*body[apitypes.DeletedPage], error) {
@@ -197,7 +238,7 @@ func (api *clientAPI) deleteClients(ctx context.Context, in *deleteClientsInput)
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	page, err := api.server.Sessions(q)
+	page, err := api.sessionsToDelete(ctx, q)
 	if err != nil {
 		return nil, problemOf(err)
 	}
@@ -211,14 +252,28 @@ func (api *clientAPI) deleteClients(ctx context.Context, in *deleteClientsInput)
 	return respond(out), problemOf(err)
 }
 
+// sessionsToDelete returns a page of sessions, or all that the caller has confirmed. That excludes those whose client has
+// connected or disconnected since the question.
+func (api *clientAPI) sessionsToDelete(ctx context.Context, q mqtt.SessionQuery) (page mqtt.SessionPage, err error) {
+	if Asks(ctx) {
+		page.Sessions, err = allSessions(api.server, q)
+	} else {
+		page, err = api.server.Sessions(q)
+	}
+	if err != nil {
+		return page, err
+	}
+	page.Sessions = slices.DeleteFunc(page.Sessions, func(s mqtt.SessionInfo) bool {
+		return isProtectedSession(s.ClientID) || !questionOf(ctx).covers(max(s.ConnectedAt.UnixMilli(), s.DisconnectedAt.UnixMilli()))
+	})
+	return page, confirmDeletionOf(ctx, page.Sessions)
+}
+
 // concurrentDeletions is how many sessions share a wait for the disk.
 const concurrentDeletions = 100
 
 // deleteSessions skips the sessions that are gone or may not be deleted, and stops if the store fails.
 func (api *clientAPI) deleteSessions(ctx context.Context, all []mqtt.SessionInfo) (deleted int, failure error) {
-	all = slices.DeleteFunc(all, func(s mqtt.SessionInfo) bool {
-		return strings.HasPrefix(s.ClientID, mqtt.ConsumerGroupPrefix) || mqtt.IsMemberQueue(s.ClientID)
-	})
 	for batch := range slices.Chunk(all, concurrentDeletions) {
 		results := make([]error, len(batch))
 		var wg sync.WaitGroup

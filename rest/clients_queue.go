@@ -15,6 +15,7 @@ import (
 
 // queuedMessageView is a message that a client has not acknowledged.
 type queuedMessageView struct {
+	ID string `json:"id" doc:"Identifies the message for a purge of this session."`
 	apitypes.MessageView
 	PayloadBytes int       `json:"payload_bytes"`
 	Publisher    string    `json:"publisher,omitempty" doc:"The publisher's client ID."`
@@ -37,8 +38,9 @@ type listQueueInput struct {
 type purgeQueueInput struct {
 	ClientInput
 	Body struct {
-		Filter *string `json:"filter,omitempty" nullable:"false" minLength:"1" maxLength:"65535" doc:"Select only messages whose topic matches this filter. Default: all messages."`
-		Sent   bool    `json:"sent,omitempty" doc:"Also remove QoS 1 messages that may have been sent, if their session is offline. For a bridge or rule: all that are not in flight."`
+		Filter *string  `json:"filter,omitempty" nullable:"false" minLength:"1" maxLength:"65535" doc:"Select only messages whose topic matches this filter. Default: all messages."`
+		IDs    []string `json:"ids,omitempty" nullable:"false" minItems:"1" maxItems:"1000" doc:"Select only the messages with these IDs."`
+		Sent   bool     `json:"sent,omitempty" doc:"Also remove QoS 1 messages that may have been sent, if their session is offline. For a bridge or rule: all that are not in flight."`
 	}
 }
 
@@ -59,13 +61,13 @@ func (api *clientAPI) queueOperations(a huma.API) {
 			"message_expiry_interval is the remaining time, and 0 for an expired message. " + internalQueueDoc,
 	}, api.listQueue)
 	register(a, operation{
-		id: "purgeClientQueue", method: http.MethodPost, path: "/clients/{client_id}/purge", scope: apitypes.ScopeAdmin, tag: "clients",
+		id: "purgeClientQueue", method: http.MethodPost, path: "/clients/{client_id}/purge", scope: apitypes.ScopeAdmin, tag: "clients", asks: true,
 		summary: "Remove a session's unsent messages", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 		description: "The session keeps its subscriptions and its connection. After an error, some messages may have been removed; repeat the request. " +
 			internalQueueDoc,
 	}, api.purgeQueue)
 	register(a, operation{
-		id: "purgeQueues", method: http.MethodPost, path: "/queues/purge", scope: apitypes.ScopeAdmin, tag: "clients",
+		id: "purgeQueues", method: http.MethodPost, path: "/queues/purge", scope: apitypes.ScopeAdmin, tag: "clients", asks: true,
 		summary: "Remove the messages of some topics from all sessions", errors: []int{http.StatusServiceUnavailable},
 		description: "Purges the session of every client, for example to withdraw a broadcast. The queues of bridges, rules and consumer groups " +
 			"do not change, nor do delayed messages; in_bridges and delayed count what stays in MQTT bridges and delays. " +
@@ -94,7 +96,7 @@ func (v tenantView) queuedMessage(m mqtt.QueuedMessage, withContent bool) queued
 		view = apitypes.MessageView{Topic: view.Topic, QoS: view.QoS, Retain: view.Retain, MessageExpiryInterval: view.MessageExpiryInterval}
 	}
 	return queuedMessageView{
-		MessageView: view, PayloadBytes: len(m.Packet.Payload), Publisher: v.localID(m.Publisher), Sent: m.Sent, Shared: m.Shared, QueuedAt: m.QueuedAt.UTC(),
+		ID: m.ID, MessageView: view, PayloadBytes: len(m.Packet.Payload), Publisher: v.localID(m.Publisher), Sent: m.Sent, Shared: m.Shared, QueuedAt: m.QueuedAt.UTC(),
 	}
 }
 
@@ -107,7 +109,7 @@ func (api *clientAPI) purgeQueue(ctx context.Context, in *purgeQueueInput) (*bod
 	if in.ClientID == "" { // it would select all sessions
 		return nil, problemOf(mqtt.ErrNoSession)
 	}
-	return api.purge(ctx, mqtt.PurgeOptions{ClientID: v.fullID(in.ClientID), Filter: filter, Sent: in.Body.Sent})
+	return api.purge(ctx, mqtt.PurgeOptions{ClientID: v.fullID(in.ClientID), Filter: filter, IDs: in.Body.IDs, Sent: in.Body.Sent})
 }
 
 func (api *clientAPI) purgeQueues(ctx context.Context, in *purgeQueuesInput) (*body[apitypes.PurgeResult], error) {
@@ -123,11 +125,30 @@ func (api *clientAPI) purge(ctx context.Context, o mqtt.PurgeOptions) (*body[api
 		return nil, errReserved(cmp.Or(o.Filter, "#"))
 	}
 	o.Filter = v.fullFilter(o.Filter)
+	if err := api.confirmPurge(ctx, &o); err != nil {
+		return nil, err
+	}
 	result, err := api.server.Purge(ctx, o)
 	if err != nil {
 		return nil, problemOf(err)
 	}
+	if o.DryRun { // what has become removable since the count was not confirmed
+		result.Removed, result.MayHaveArrived = 0, 0
+	}
 	addAudit(ctx, slog.Int("removed", result.Removed), slog.Int("sent", result.Sent), slog.Int("may_have_arrived", result.MayHaveArrived),
 		slog.Int("in_bridges", result.InBridges), slog.Int("delayed", result.Delayed))
 	return respond(apitypes.PurgeResult(result)), nil
+}
+
+// confirmPurge limits a purge to what the caller has confirmed.
+func (api *clientAPI) confirmPurge(ctx context.Context, o *mqtt.PurgeOptions) error {
+	return confirmComputed(ctx, func() ([]apitypes.Effect, error) {
+		o.QueuedUntil = time.Unix(0, questionOf(ctx).pin(time.Now().UnixNano()))
+		trial := *o
+		trial.DryRun = true
+		found, err := api.server.Purge(ctx, trial)
+		o.Limit = found.Removed + found.MayHaveArrived
+		o.DryRun = o.Limit == 0
+		return []apitypes.Effect{apitypes.QueuePurged.Counting(int64(o.Limit), "")}, err
+	})
 }

@@ -24,7 +24,7 @@ func TestClientQueue(t *testing.T) {
 	tenant, reader := a.keyOf("acme"), as(a.token(apitypes.ScopeRead))
 
 	a.expect("GET "+full+"/queue?limit=2", "", 200, `"publisher":"hidden","sent":false,"queued_at":"20`, reader)
-	a.expect("GET /clients/d/queue", "", 200, `{"topic":"cmd/a","payload":"secret","qos":1,"payload_bytes":6,"sent":true,`, tenant)
+	a.expect("GET /clients/d/queue", "", 200, `"topic":"cmd/a","payload":"secret","qos":1,"payload_bytes":6,"sent":true,`, tenant)
 	if text := a.expect("GET "+full+"/queue", "", 200, `"acme/cmd/c"`, as(a.token(apitypes.ScopeInspect))); strings.Contains(text, "secret") {
 		t.Errorf("the inspect scope shows payloads: %s", text)
 	}

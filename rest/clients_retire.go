@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
+	"github.com/linnetmq/linnet/rest/internal/compat"
 	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
 
@@ -28,6 +30,11 @@ type retireInput struct {
 	Body apitypes.Retirement
 }
 
+type retireOutput struct {
+	apitypes.Warnings
+	RetainedDeleted int `header:"Linnet-Retained-Deleted" doc:"The number of deleted retained messages."`
+}
+
 func (api *clientAPI) retireOperations(a huma.API) {
 	const path = "/clients/{client_id}/retirement"
 	failures := []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable}
@@ -39,9 +46,9 @@ func (api *clientAPI) retireOperations(a huma.API) {
 		return respond(plan), err
 	})
 	register(a, operation{
-		id: "retireClient", method: http.MethodPost, path: path, scope: apitypes.ScopeAdmin, tag: "clients",
+		id: "retireClient", method: http.MethodPost, path: path, scope: apitypes.ScopeAdmin, tag: "clients", asks: true,
 		summary: "Retire a device", errors: failures,
-		description: "Deletes its session and list entry, and optionally its user and certificates. Returns 409 if the request does not match the current plan.",
+		description: "Deletes its session and list entry, and optionally its user, certificates and retained messages. Returns 409 if the request does not match the current plan.",
 	}, api.retire)
 }
 
@@ -121,7 +128,7 @@ func checkRetirement(r *apitypes.Retirement, plan *apitypes.RetirementPlan) erro
 	return nil
 }
 
-func (api *clientAPI) retire(ctx context.Context, in *retireInput) (*apitypes.Warnings, error) {
+func (api *clientAPI) retire(ctx context.Context, in *retireInput) (*retireOutput, error) {
 	r := &in.Body
 	addAudit(ctx, slog.String("client_id", in.ClientID))
 	plan, err := api.planRetirement(ctx, in.ClientID)
@@ -131,34 +138,89 @@ func (api *clientAPI) retire(ctx context.Context, in *retireInput) (*apitypes.Wa
 	if err := checkRetirement(r, &plan); err != nil {
 		return nil, huma.Error409Conflict("nothing was changed: " + err.Error())
 	}
-	removesUser := r.User != apitypes.UserKeep
-	if removesUser {
+	if r.Ban && api.bans == nil {
+		return nil, huma.Error409Conflict("nothing was changed: " + compat.ErrNoBans.Error())
+	}
+	if r.User != apitypes.UserKeep {
 		r.Revoke = plan.Certificates
 	}
-	addAudit(ctx, slog.String("username", r.Username), slog.String("user_action", r.User), slog.String("revoked", strings.Join(r.Revoke, ",")))
-	var warnings []string
-	if removesUser || len(r.Revoke) > 0 {
-		warnings, err = api.users.Retire(ctx, r)
-		if err != nil {
+	retained := retainedSelection{server: api.server, evenIfReplaced: true} // as by the device's Will
+	if r.Retained != "" {
+		if err := retained.addAll(ctx, r.Retained); err != nil {
 			return nil, problemOf(err)
 		}
 	}
-	if removesUser {
-		api.recorder.SetUserRemoved(r.Username, true)
-	} else {
-		warnings = append(warnings, "no user was removed, so the device can connect again if it has valid credentials or needs none, unless its client ID is banned")
+	if err := confirmComputed(ctx, func() ([]apitypes.Effect, error) { return api.retirementEffects(ctx, in, &retained) }); err != nil {
+		return nil, err
+	}
+	addAudit(ctx, slog.String("username", r.Username), slog.String("user_action", r.User), slog.String("revoked", strings.Join(r.Revoke, ",")))
+	warnings, err := api.removeLogin(ctx, in)
+	if err != nil {
+		return nil, problemOf(err)
 	}
 	err = api.server.DeleteSession(in.ClientID)
 	if err != nil && !errors.Is(err, mqtt.ErrNoSession) {
 		return nil, problemOf(fmt.Errorf("cannot delete the session, so retire the device again: %w", err))
 	}
+	out := &retireOutput{Warnings: *Warn(warnings)}
+	out.RetainedDeleted, err = retained.clear(ctx)
+	if r.Retained != "" {
+		addAudit(ctx, slog.String("filter", r.Retained), slog.Int("deleted", out.RetainedDeleted))
+	}
 	for _, forget := range api.onRetired {
-		if err := forget(ctx, in.ClientID); err != nil {
-			return nil, problemOf(fmt.Errorf("retire the device again: %w", err))
-		}
+		err = cmp.Or(err, forget(ctx, in.ClientID))
+	}
+	if err != nil {
+		return nil, problemOf(fmt.Errorf("retire the device again: %w", err))
 	}
 	api.recorder.ForgetDevice(in.ClientID)
-	return Warn(warnings), nil
+	return out, nil
+}
+
+// removeLogin applies the ban and what a retirement specifies for the user.
+func (api *clientAPI) removeLogin(ctx context.Context, in *retireInput) (warnings []string, err error) {
+	r, removesUser := &in.Body, in.Body.User != apitypes.UserKeep
+	if r.Ban {
+		addAudit(ctx, slog.Bool("ban", true))
+		if err := api.bans.Add(apitypes.Ban{ClientID: in.ClientID, Reason: "retired"}); err != nil {
+			return nil, err
+		}
+	}
+	if removesUser || len(r.Revoke) > 0 {
+		if warnings, err = api.users.Retire(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	if removesUser {
+		api.recorder.SetUserRemoved(r.Username, true)
+	} else if !r.Ban {
+		warnings = append(warnings, "no user was removed, so the device can connect again if it has valid credentials or needs none, unless its client ID is banned")
+	}
+	return warnings, nil
+}
+
+func (api *clientAPI) retirementEffects(ctx context.Context, in *retireInput, retained *retainedSelection) (effects []apitypes.Effect, err error) {
+	r := &in.Body
+	effects = api.sessionEffects(ctx, in.ClientID)
+	switch r.User {
+	case apitypes.UserDelete:
+		ofUser, err := userDeletionEffects(ctx, api.server, r.Username, in.ClientID)
+		if err != nil {
+			return nil, err
+		}
+		effects = append(ofUser, effects[:min(1, len(effects))]...) // the user's queues and connections include the session's
+	case apitypes.UserDisable:
+		effects = slices.DeleteFunc(effects, func(e apitypes.Effect) bool { return e.Code == apitypes.ClientsDisconnected })
+		effects = append(effects, apitypes.UserDisabled.Of(r.Username), userDisconnections(api.server, r.Username))
+	}
+	if r.Ban {
+		effects = append(effects, apitypes.ClientBanned.Of(in.ClientID))
+	}
+	if r.Retained != "" && len(retained.topics) == 0 {
+		effects = append(effects, apitypes.NoRetainedMatch.Of(r.Retained))
+	}
+	revoked := apitypes.CertificatesRevoked.Counting(int64(len(r.Revoke)), r.Username)
+	return append(effects, retained.effect(r.Retained), revoked, apitypes.ClientForgotten.Of(in.ClientID)), nil
 }
 
 // DeviceUsers manages the users of devices that are being retired.

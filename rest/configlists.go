@@ -55,7 +55,7 @@ func (api *configListAPI) register(a huma.API) {
 		return respond(api.entries()), nil
 	})
 	register(a, operation{
-		id: "add" + api.one, method: http.MethodPost, path: path, scope: apitypes.ScopeAdmin, tag: api.list,
+		id: "add" + api.one, method: http.MethodPost, path: path, scope: apitypes.ScopeAdmin, tag: api.list, asks: true,
 		summary: "Add a " + one, description: about, status: http.StatusCreated, errors: []int{http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *addEntryInput) (*body[apitypes.ConfigEntry], error) {
 		entry.mu.Lock()
@@ -63,13 +63,13 @@ func (api *configListAPI) register(a huma.API) {
 		return api.change(ctx, EntryChange{Text: in.Body.Text})
 	})
 	register(a, operation{
-		id: "change" + api.one, method: http.MethodPatch, path: path + "/{name}", scope: apitypes.ScopeAdmin, tag: api.list, edits: entry,
+		id: "change" + api.one, method: http.MethodPatch, path: path + "/{name}", scope: apitypes.ScopeAdmin, tag: api.list, edits: entry, asks: true,
 		summary: "Change a " + one, description: about, errors: problems,
 	}, func(ctx context.Context, in *changeEntryInput) (*body[apitypes.ConfigEntry], error) {
 		return api.change(ctx, EntryChange{Name: in.Name, Text: in.Body.Text})
 	})
 	register(a, operation{
-		id: "remove" + api.one, method: http.MethodDelete, path: path + "/{name}", scope: apitypes.ScopeAdmin, tag: api.list, edits: entry,
+		id: "remove" + api.one, method: http.MethodDelete, path: path + "/{name}", scope: apitypes.ScopeAdmin, tag: api.list, edits: entry, asks: true,
 		summary: "Remove a " + one + " from the configuration", description: about + " Its messages stay in the store.", errors: problems,
 	}, func(ctx context.Context, in *RuleInput) (*struct{}, error) {
 		_, err := api.change(ctx, EntryChange{Name: in.Name, Delete: true})
@@ -113,6 +113,9 @@ func (api *configListAPI) change(ctx context.Context, c EntryChange) (*body[apit
 	}
 	if before := api.entry(c.Name); before != nil {
 		addAudit(ctx, slog.String("before", before.Text))
+	}
+	if err := confirmEntryChange(ctx, api.file, api.list, c); err != nil {
+		return nil, err
 	}
 	var tested apitypes.ConfigEntryTest
 	if !c.Delete {

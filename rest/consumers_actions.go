@@ -35,14 +35,14 @@ func (api *consumerAPI) registerActions(a huma.API) {
 		return api.replay(ctx, in, true)
 	})
 	register(a, operation{
-		id: "replayIntoConsumerGroup", method: http.MethodPost, path: "/consumers/{name}/replay", scope: apitypes.ScopeAdmin, tag: "consumers",
+		id: "replayIntoConsumerGroup", method: http.MethodPost, path: "/consumers/{name}/replay", scope: apitypes.ScopeAdmin, tag: "consumers", asks: true,
 		summary: "Append messages from a history to the queue of a consumer group", errors: refusals,
 		description: "A history must cover the group's filter. The messages are mixed with new ones. Nothing is evicted: if the response has next, messages are left.",
 	}, func(ctx context.Context, in *replayInput) (*body[apitypes.ConsumerReplay], error) {
 		return api.replay(ctx, in, false)
 	})
 	register(a, operation{
-		id: "skipFailingMessage", method: http.MethodPost, path: "/consumers/{name}/skip", scope: apitypes.ScopeAdmin, tag: "consumers",
+		id: "skipFailingMessage", method: http.MethodPost, path: "/consumers/{name}/skip", scope: apitypes.ScopeAdmin, tag: "consumers", asks: true,
 		summary: "Dead-letter a message that workers keep failing at", errors: refusals,
 		description: "If a worker has the message, it is dead-lettered when it comes back.",
 	}, api.skip)
@@ -57,13 +57,13 @@ func (api *consumerAPI) replay(ctx context.Context, in *replayInput, dryRun bool
 	if err != nil {
 		return nil, err
 	}
-	if now := time.Now(); period.To.IsZero() || period.To.After(now) {
+	if now := time.Unix(0, questionOf(ctx).pin(time.Now().UnixNano())); period.To.IsZero() || period.To.After(now) {
 		period.To = now
 	}
 	if !period.From.Before(period.To) {
 		return nil, huma.Error422UnprocessableEntity("the period must start in the past, and before its end")
 	}
-	done, err := g.Replay(ctx, mqtt.ReplayOptions{From: period.From, To: period.To, Limit: in.Limit, DryRun: dryRun})
+	done, err := replayConfirmed(ctx, g, mqtt.ReplayOptions{From: period.From, To: period.To, Limit: in.Limit, DryRun: dryRun})
 	addAudit(ctx, slog.String("since", in.From), slog.Int("messages", done.Messages))
 	switch {
 	case errors.Is(err, mqtt.ErrNoCoveringHistory):
@@ -80,12 +80,35 @@ func (api *consumerAPI) replay(ctx context.Context, in *replayInput, dryRun bool
 	}), nil
 }
 
+func replayConfirmed(ctx context.Context, g *mqtt.ConsumerGroup, o mqtt.ReplayOptions) (mqtt.ReplayResult, error) {
+	if Asks(ctx) {
+		trial := o
+		trial.DryRun = true
+		found, err := g.Replay(ctx, trial)
+		if err == nil {
+			err = Confirm(ctx, apitypes.MessagesReplayed.Counting(int64(found.Messages), g.Name()))
+		}
+		if err != nil {
+			return mqtt.ReplayResult{}, err
+		}
+	}
+	return g.Replay(ctx, o)
+}
+
 func (api *consumerAPI) skip(ctx context.Context, in *skipInput) (*struct{}, error) {
 	g, err := api.find(in.Name)
 	if err != nil {
 		return nil, err
 	}
 	addAudit(ctx, slog.Uint64("id", in.ID))
+	if m := g.Info().MostFailed; Asks(ctx) {
+		if m.ID != in.ID || m.Attempts == 0 { // the caller is looking at another message
+			return nil, huma.Error409Conflict(mqtt.ErrNotFailing.Error())
+		}
+		if err := Confirm(ctx, apitypes.MessageSkipped.Counting(int64(m.Attempts), m.Topic)); err != nil {
+			return nil, err
+		}
+	}
 	if err := g.SkipFailing(in.ID); err != nil {
 		return nil, huma.Error409Conflict(err.Error())
 	}

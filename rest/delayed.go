@@ -66,7 +66,7 @@ func (api *delayedAPI) register(a huma.API) {
 		return respond(page), problemOf(err)
 	})
 	register(a, operation{
-		id: "deleteDelayed", method: http.MethodDelete, path: "/delayed/{id}", scope: apitypes.ScopeAdmin, tag: "delayed",
+		id: "deleteDelayed", method: http.MethodDelete, path: "/delayed/{id}", scope: apitypes.ScopeAdmin, tag: "delayed", asks: true,
 		summary: "Delete a delayed message", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *delayedInput) (*struct{}, error) {
 		addAudit(ctx, slog.Int64("id", in.ID))
@@ -77,10 +77,10 @@ func (api *delayedAPI) register(a huma.API) {
 		return nil, problemOf(err)
 	})
 	register(a, operation{
-		id: "clearDelayed", method: http.MethodDelete, path: "/delayed", scope: apitypes.ScopeAdmin, tag: "delayed",
+		id: "clearDelayed", method: http.MethodDelete, path: "/delayed", scope: apitypes.ScopeAdmin, tag: "delayed", asks: true,
 		summary: "Delete delayed messages by topic or publisher",
 		description: "At least one of filter, publisher and username is required. Deletes one page at a time. Repeat the request with the returned cursor " +
-			"until no cursor is returned.", errors: []int{http.StatusServiceUnavailable},
+			"until no cursor is returned." + wholeSelectionDoc, errors: []int{http.StatusServiceUnavailable},
 	}, api.clearDelayed)
 }
 
@@ -126,17 +126,30 @@ func (api *delayedAPI) clearDelayed(ctx context.Context, in *listDelayedInput) (
 	if in.Filter == "" && in.DelayedPublisherInput == (DelayedPublisherInput{}) {
 		return nil, huma.Error422UnprocessableEntity("filter, publisher or username is required")
 	}
-	page, err := api.delayedPage(viewOf(ctx), in, viewOf(ctx).mayWrite)
+	ids, next, err := api.delayedToDelete(ctx, *in)
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	ids := make([]int64, len(page.Messages))
-	for i := range page.Messages {
-		ids[i] = page.Messages[i].ID
-	}
 	deleted, err := api.server.DeleteDelayed(ctx, ids...)
 	addAudit(ctx, slog.String("filter", in.Filter), slog.String("publisher", in.Publisher), slog.String("username", in.Username), slog.Int("deleted", deleted))
-	return respond(apitypes.DeletedPage{Deleted: deleted, Next: page.Next}), problemOf(err)
+	return respond(apitypes.DeletedPage{Deleted: deleted, Next: next}), problemOf(err)
+}
+
+// delayedToDelete returns the IDs of a page of messages, or of all that the caller has confirmed.
+func (api *delayedAPI) delayedToDelete(ctx context.Context, in listDelayedInput) (ids []int64, next string, err error) {
+	for more := true; more; more = Asks(ctx) && in.Cursor != "" {
+		page, err := api.delayedPage(viewOf(ctx), &in, viewOf(ctx).mayWrite)
+		if err != nil {
+			return nil, "", err
+		}
+		for i := range page.Messages {
+			if id := page.Messages[i].ID; questionOf(ctx).covers(id) {
+				ids = append(ids, id)
+			}
+		}
+		in.Cursor, in.Limit = page.Next, 10_000
+	}
+	return ids, in.Cursor, Confirm(ctx, apitypes.DelayedDeleted.Counting(int64(len(ids)), ""))
 }
 
 func (api *delayedAPI) deleteOne(ctx context.Context, id int64) (deleted int, err error) {
@@ -156,6 +169,9 @@ func (api *delayedAPI) deleteOne(ctx context.Context, id int64) (deleted int, er
 		if !v.mayWrite(topic) {
 			return 0, errReserved(v.localTopic(topic))
 		}
+	}
+	if err := Confirm(ctx, apitypes.DelayedDeleted.Counting(1, "")); err != nil {
+		return 0, err
 	}
 	return api.server.DeleteDelayed(ctx, id)
 }

@@ -167,6 +167,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Cache-Control", "no-store")
 	header.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
+	header.Set(apitypes.ConfirmHeader, apitypes.ConfirmEffects)
 	who, rec := &identity{}, &auditRecord{}
 	defer h.recoverPanic(out, r)
 	defer func() { h.auditor.logRequest(r, rec, who, out.code(), began) }()

@@ -66,7 +66,7 @@ func TestInvalidValues(t *testing.T) {
 			}
 		}
 		for _, p := range op.Parameters {
-			if p.Name == "If-Match" { // any text is a tag, or is none that fits
+			if p.In == "header" { // any text in If-Match is a tag; TestConfirmation covers Linnet-Confirm
 				continue
 			}
 			values := invalidTexts(p)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -59,12 +61,25 @@ func (api *keyAPI) register(a huma.API) {
 		status: http.StatusCreated, errors: []int{http.StatusNotFound, http.StatusNotImplemented},
 	}, api.createKey)
 	register(a, operation{
-		id: "revokeKey", method: http.MethodDelete, path: "/keys/{id}", scope: apitypes.ScopeAdmin, tag: "keys",
+		id: "revokeKey", method: http.MethodDelete, path: "/keys/{id}", scope: apitypes.ScopeAdmin, tag: "keys", asks: true,
 		summary: "Revoke an API key immediately", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *keyInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("key", in.ID))
+		keys := slices.DeleteFunc(api.logins.keys.List(), func(k apitypes.Key) bool { return k.ID != in.ID })
+		if err := Confirm(ctx, KeyRevocations(keys)); err != nil {
+			return nil, err
+		}
 		return nil, problemOf(api.logins.keys.Revoke(in.ID))
 	})
+}
+
+// KeyRevocations returns the effect of revoking API keys.
+func KeyRevocations(keys []apitypes.Key) apitypes.Effect {
+	var names []string
+	for i := range keys {
+		names = append(names, keys[i].ID+" ("+keys[i].Name+")")
+	}
+	return apitypes.KeysRevoked.Counting(int64(len(keys)), strings.Join(names, ", "))
 }
 
 func (api *keyAPI) createKey(ctx context.Context, in *createKeyInput) (*body[newKey], error) {

@@ -32,3 +32,18 @@ type EntryChange struct {
 	Enabled *bool  // nil uses the setting in Text
 	Delete  bool
 }
+
+// EffectPredictor is a ListFile or RuleFile that knows what a change will do to stored messages.
+type EffectPredictor interface {
+	// Effects returns nothing for an invalid change. list is "rules" for a RuleFile.
+	Effects(ctx context.Context, list string, c EntryChange) ([]apitypes.Effect, error)
+}
+
+// confirmEntryChange is Confirm for a change to a ListFile or RuleFile.
+func confirmEntryChange(ctx context.Context, file any, list string, c EntryChange) error {
+	predictor, ok := file.(EffectPredictor)
+	if !ok {
+		return nil
+	}
+	return confirmComputed(ctx, func() ([]apitypes.Effect, error) { return predictor.Effects(ctx, list, c) })
+}

@@ -76,23 +76,32 @@ func (api *historyAPI) register(a huma.API) {
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{ndjson: {Schema: lines}, "text/csv": {Schema: lines}}}}
 	huma.Register(a, op, api.readHistory)
 	register(a, operation{
-		id: "deleteHistory", method: http.MethodDelete, path: "/history", scope: apitypes.ScopeAdmin, tag: "history",
+		id: "deleteHistory", method: http.MethodDelete, path: "/history", scope: apitypes.ScopeAdmin, tag: "history", asks: true,
 		summary:     "Delete the message history of topics that match a filter",
 		description: "Retained messages and messages queued for sessions are not affected.", errors: []int{http.StatusServiceUnavailable},
-	}, func(ctx context.Context, in *deleteHistoryInput) (*body[apitypes.DeletedHistory], error) {
-		filter := viewOf(ctx).selector(in.Filter)
-		if !viewOf(ctx).mayWrite(filter) {
-			return nil, errReserved(in.Filter)
-		}
-		deleted, err := api.server.DeleteMessageHistory(ctx, filter)
-		api.browser.ForgetHistory()
-		addAudit(ctx, slog.String("filter", in.Filter), slog.Int64("deleted", deleted))
-		return respond(apitypes.DeletedHistory{Deleted: deleted}), problemOf(err)
-	})
+	}, api.deleteHistory)
 	register(a, operation{
 		id: "getHistoryCurve", method: http.MethodGet, path: "/history/curve", scope: apitypes.ScopeRead, tag: "history",
 		summary: "Get a time series of a numeric field from a topic's message history",
 	}, api.getHistoryCurve)
+}
+
+func (api *historyAPI) deleteHistory(ctx context.Context, in *deleteHistoryInput) (*body[apitypes.DeletedHistory], error) {
+	filter := viewOf(ctx).selector(in.Filter)
+	if !viewOf(ctx).mayWrite(filter) {
+		return nil, errReserved(in.Filter)
+	}
+	until := time.UnixMicro(questionOf(ctx).pin(api.server.MessageHistoryTime().UnixMicro()))
+	if err := confirmComputed(ctx, func() ([]apitypes.Effect, error) {
+		n, err := api.server.CountMessageHistory(ctx, filter, until)
+		return []apitypes.Effect{apitypes.HistoryDeleted.Counting(n, in.Filter)}, err
+	}); err != nil {
+		return nil, err
+	}
+	deleted, err := api.server.DeleteMessageHistoryUntil(ctx, filter, until)
+	api.browser.ForgetHistory()
+	addAudit(ctx, slog.String("filter", in.Filter), slog.Int64("deleted", deleted))
+	return respond(apitypes.DeletedHistory{Deleted: deleted}), problemOf(err)
 }
 
 func (api *historyAPI) listHistories(context.Context, *struct{}) (*body[apitypes.MessageHistoryList], error) {

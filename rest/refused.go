@@ -100,10 +100,10 @@ func (api *bridgeAPI) refusedOperations(a huma.API) {
 		return api.withRefused(ctx, in, Refused.Resend)
 	})
 	register(a, operation{
-		id: "deleteRefused", method: http.MethodDelete, path: "/bridges/{name}/refused", scope: apitypes.ScopeAdmin, tag: "bridges",
+		id: "deleteRefused", method: http.MethodDelete, path: "/bridges/{name}/refused", scope: apitypes.ScopeAdmin, tag: "bridges", asks: true,
 		summary: "Delete dead-lettered messages", errors: notFound,
 	}, func(ctx context.Context, in *chooseRefusedInput) (*body[apitypes.RefusedDone], error) {
-		return api.withRefused(ctx, in, Refused.Delete)
+		return api.withRefused(ctx, in, deleteConfirmed)
 	})
 }
 

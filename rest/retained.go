@@ -81,15 +81,15 @@ func (api *retainedAPI) register(a huma.API) {
 		return respond(viewOf(ctx).retained(m)), nil
 	})
 	register(a, operation{
-		id: "deleteRetained", method: http.MethodDelete, path: "/retained/message", scope: apitypes.ScopeAdmin, tag: "retained",
+		id: "deleteRetained", method: http.MethodDelete, path: "/retained/message", scope: apitypes.ScopeAdmin, tag: "retained", asks: true,
 		summary:     "Clear the retained message of a topic",
 		description: "Publishes an empty retained message, as a client would. Subscribers of the topic receive it.",
 		errors:      []int{http.StatusNotFound},
 	}, api.deleteRetained)
 	register(a, operation{
-		id: "clearRetained", method: http.MethodDelete, path: "/retained", scope: apitypes.ScopeAdmin, tag: "retained",
+		id: "clearRetained", method: http.MethodDelete, path: "/retained", scope: apitypes.ScopeAdmin, tag: "retained", asks: true,
 		summary:     "Clear the retained messages that a filter matches",
-		description: "Works like deleteRetained, one page at a time. Repeat the request with the returned cursor until no cursor is returned.",
+		description: "Works like deleteRetained, one page at a time. Repeat the request with the returned cursor until no cursor is returned." + wholeSelectionDoc,
 	}, api.clearRetained)
 	api.retainedStreams(a)
 }
@@ -160,6 +160,11 @@ func (api *retainedAPI) deleteRetained(ctx context.Context, in *retainedInput) (
 	if !viewOf(ctx).mayWrite(topic) {
 		return nil, errReserved(in.Topic)
 	}
+	if _, found := api.server.RetainedMessage(topic); found {
+		if err := Confirm(ctx, apitypes.RetainedDeleted.Counting(1, in.Topic)); err != nil {
+			return nil, err
+		}
+	}
 	cleared, err := api.server.ClearRetained(topic)
 	if err == nil && !cleared {
 		err = huma.Error404NotFound("this topic has no retained message")
@@ -169,25 +174,22 @@ func (api *retainedAPI) deleteRetained(ctx context.Context, in *retainedInput) (
 }
 
 func (api *retainedAPI) clearRetained(ctx context.Context, in *deleteRetainedInput) (*body[apitypes.DeletedPage], error) {
-	page, err := api.server.Retained(mqtt.RetainedQuery{Filter: viewOf(ctx).selector(in.Filter), After: in.Cursor, Limit: in.Limit})
-	if err != nil {
-		return nil, problemOf(err)
+	var out apitypes.DeletedPage
+	var err error
+	selected := retainedSelection{server: api.server}
+	if Asks(ctx) {
+		err = selected.addAll(ctx, in.Filter)
+	} else {
+		out.Next, err = selected.addPage(ctx, in)
 	}
-	out := apitypes.DeletedPage{Next: page.Next}
-	for _, m := range page.Messages {
-		if !viewOf(ctx).mayWrite(m.Topic) {
-			continue
-		}
-		cleared, err := api.server.ClearRetained(m.Topic)
-		if err != nil {
-			return nil, problemOf(err)
-		}
-		if cleared {
-			out.Deleted++
-		}
+	if err == nil {
+		err = Confirm(ctx, selected.effect(in.Filter))
+	}
+	if err == nil {
+		out.Deleted, err = selected.clear(ctx)
 	}
 	addAudit(ctx, slog.String("filter", in.Filter), slog.Int("deleted", out.Deleted))
-	return respond(out), nil
+	return respond(out), problemOf(err)
 }
 
 func (api *retainedAPI) exportRetained(ctx context.Context, in *exportInput) (*huma.StreamResponse, error) {

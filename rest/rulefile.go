@@ -61,7 +61,7 @@ func (api *ruleAPI) ruleFileOperations(a huma.API) {
 		return respond(api.writtenRules()), nil
 	})
 	register(a, operation{
-		id: "addRule", method: http.MethodPost, path: "/config/rules", scope: apitypes.ScopeAdmin, tag: "rules",
+		id: "addRule", method: http.MethodPost, path: "/config/rules", scope: apitypes.ScopeAdmin, tag: "rules", asks: true,
 		summary: "Add a rule", description: about, status: http.StatusCreated, errors: []int{http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *addRuleInput) (*body[apitypes.WrittenRule], error) {
 		rule.mu.Lock()
@@ -69,13 +69,13 @@ func (api *ruleAPI) ruleFileOperations(a huma.API) {
 		return api.changeRule(ctx, EntryChange{Text: in.Body.Text, Enabled: in.Body.Enabled})
 	})
 	register(a, operation{
-		id: "changeRule", method: http.MethodPatch, path: "/config/rules/{name}", scope: apitypes.ScopeAdmin, tag: "rules", edits: rule,
+		id: "changeRule", method: http.MethodPatch, path: "/config/rules/{name}", scope: apitypes.ScopeAdmin, tag: "rules", edits: rule, asks: true,
 		summary: "Change, enable or disable a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *changeRuleInput) (*body[apitypes.WrittenRule], error) {
 		return api.changeRule(ctx, EntryChange{Name: in.Name, Text: in.Body.Text, Enabled: in.Body.Enabled})
 	})
 	register(a, operation{
-		id: "deleteRule", method: http.MethodDelete, path: "/config/rules/{name}", scope: apitypes.ScopeAdmin, tag: "rules", edits: rule,
+		id: "deleteRule", method: http.MethodDelete, path: "/config/rules/{name}", scope: apitypes.ScopeAdmin, tag: "rules", edits: rule, asks: true,
 		summary: "Delete a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *RuleInput) (*struct{}, error) {
 		_, err := api.changeRule(ctx, EntryChange{Name: in.Name, Delete: true})
@@ -115,6 +115,9 @@ func (api *ruleAPI) changeRule(ctx context.Context, c EntryChange) (*body[apityp
 	}
 	if before := api.writtenRule(c.Name); before != nil {
 		addAudit(ctx, slog.String("before", before.Text))
+	}
+	if err := confirmEntryChange(ctx, api.ruleFile, "rules", c); err != nil {
+		return nil, err
 	}
 	name, err := api.ruleFile.Change(c)
 	switch {

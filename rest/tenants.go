@@ -12,6 +12,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -144,21 +145,24 @@ func (api *tenantAPI) register(a huma.API) {
 		id: "getTenant", method: http.MethodGet, path: "/tenants/{name}", scope: apitypes.ScopeInspect, tag: "tenants", summary: "Get a tenant", errors: failures,
 	}, api.get)
 	register(a, operation{
-		id: "createTenant", method: http.MethodPost, path: "/tenants", scope: apitypes.ScopeAdmin, tag: "tenants", summary: "Create a tenant",
+		id: "createTenant", method: http.MethodPost, path: "/tenants", scope: apitypes.ScopeAdmin, tag: "tenants", summary: "Create a tenant", asks: true,
 		description: "Returns 409 if the tenant exists, and 428 if topics under its name are in use and adopt is not set.", status: http.StatusCreated,
-		errors: []int{http.StatusConflict, http.StatusPreconditionRequired, http.StatusNotImplemented, http.StatusServiceUnavailable},
+		errors: []int{http.StatusConflict, http.StatusNotImplemented, http.StatusServiceUnavailable},
 	}, api.create)
 	register(a, operation{
-		id: "changeTenant", method: http.MethodPatch, path: "/tenants/{name}", scope: apitypes.ScopeAdmin, tag: "tenants",
+		id: "changeTenant", method: http.MethodPatch, path: "/tenants/{name}", scope: apitypes.ScopeAdmin, tag: "tenants", asks: true,
 		summary: "Change a tenant's quotas, or suspend or resume it", description: "Omitted fields are not changed.", errors: failures,
 	}, api.change)
 	register(a, operation{
-		id: "deleteTenant", method: http.MethodDelete, path: "/tenants/{name}", scope: apitypes.ScopeAdmin, tag: "tenants", summary: "Delete a tenant and its data",
+		id: "deleteTenant", method: http.MethodDelete, path: "/tenants/{name}", scope: apitypes.ScopeAdmin, tag: "tenants", summary: "Delete a tenant and its data", asks: true,
 		description: "Permanently deletes its sessions, messages, users and API keys. After an error, repeat the request.", errors: failures,
 	}, func(ctx context.Context, in *tenantInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("tenant", in.Name))
 		if api.tenants == nil {
 			return nil, problemOf(errTenantsOff)
+		}
+		if err := confirmComputed(ctx, func() ([]apitypes.Effect, error) { return api.deletionEffects(ctx, in.Name) }); err != nil {
+			return nil, err
 		}
 		return nil, problemOf(api.tenants.Delete(context.WithoutCancel(ctx), in.Name)) // it continues if the caller disconnects
 	})
@@ -218,7 +222,11 @@ func (api *tenantAPI) create(ctx context.Context, in *createTenantInput) (*body[
 	b.Quota.apply(&settings.Quota)
 	t, err := api.tenants.Create(ctx, b.Name, settings, b.Adopt)
 	if errors.Is(err, mqtt.ErrTopicsInUse) {
-		return nil, huma.NewError(http.StatusPreconditionRequired, err.Error()+"; choose another name, or set adopt to give them to the tenant")
+		if question, ok := errors.AsType[*Unconfirmed](RequireConfirmation(ctx, apitypes.TopicsAdopted.Of(b.Name+"/"))); ok {
+			question.Detail = err.Error() + "; choose another name, or set adopt to give them to the tenant"
+			return nil, question
+		}
+		t, err = api.tenants.Create(ctx, b.Name, settings, true)
 	}
 	if err != nil {
 		return nil, problemOf(err)
@@ -229,12 +237,20 @@ func (api *tenantAPI) create(ctx context.Context, in *createTenantInput) (*body[
 
 func (api *tenantAPI) change(ctx context.Context, in *changeTenantInput) (*body[tenantDetails], error) {
 	b := &in.Body
-	addAudit(ctx, slog.String("tenant", in.Name), slog.String("quota", string(b.Quota.encode())))
+	addAudit(ctx, slog.String("tenant", in.Name))
+	if b.Quota != (quotaChange{}) {
+		addAudit(ctx, slog.String("quota", string(b.Quota.encode())))
+	}
 	if b.Suspended != nil {
 		addAudit(ctx, slog.Bool("suspended", *b.Suspended))
 	}
 	if api.tenants == nil {
 		return nil, problemOf(errTenantsOff)
+	}
+	if t := api.tenants.Get(in.Name); t != nil && b.Suspended != nil && *b.Suspended && !t.Info().Suspended {
+		if err := Confirm(ctx, apitypes.TenantSuspended.Of(in.Name), apitypes.ClientsDisconnected.Counting(t.Info().Usage.Connections, "")); err != nil {
+			return nil, err
+		}
 	}
 	if err := api.tenants.Update(ctx, in.Name, func(s *mqtt.TenantSettings) {
 		if b.Quota.apply(&s.Quota); b.Suspended != nil {
@@ -247,6 +263,26 @@ func (api *tenantAPI) change(ctx context.Context, in *changeTenantInput) (*body[
 		api.requests.cancel(in.Name)
 	}
 	return api.get(ctx, &tenantInput{in.Name})
+}
+
+func (api *tenantAPI) deletionEffects(ctx context.Context, name string) ([]apitypes.Effect, error) {
+	d, err := api.get(ctx, &tenantInput{name})
+	if err != nil {
+		return nil, err
+	}
+	usage, resources := d.Body.Usage, d.Body.Resources
+	data := []string{apitypes.Quantity(usage.Sessions, "session"), apitypes.Quantity(resources["users"], "user"), apitypes.Quantity(resources["api_keys"], "API key")}
+	for _, stored := range []struct {
+		what  string
+		bytes int64
+	}{{"queued messages", usage.QueuedBytes}, {"retained messages", usage.RetainedBytes}, {"message history", usage.HistoryBytes}, {"delayed messages", usage.DelayedBytes}} {
+		if stored.bytes > 0 {
+			data = append(data, bytesize.Format(stored.bytes)+" of "+stored.what)
+		}
+	}
+	return []apitypes.Effect{
+		apitypes.TenantDeleted.Of(name), apitypes.TenantDataDeleted.Of(strings.Join(data, ", ")), apitypes.ClientsDisconnected.Counting(usage.Connections, ""),
+	}, nil
 }
 
 func (h *Handler) registerTenantResources() {

@@ -15,6 +15,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/internal/syserr"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -71,6 +72,7 @@ const (
 
 // userAPI implements the operations for the password file.
 type userAPI struct {
+	server   *mqtt.Server
 	userFile UserFile
 	review   func(username string) []string // see Host; may be nil
 }
@@ -106,21 +108,21 @@ func (api *userAPI) register(a huma.API) {
 		return api.changed(in.Body.Username, api.setPassword(ctx, in.Body.Username, in.Body.Password, false, in.Body.ReadOnly))
 	})
 	register(a, operation{
-		id: "setPassword", method: http.MethodPut, path: "/users/{username}/password", scope: apitypes.ScopeAdmin, tag: "users",
+		id: "setPassword", method: http.MethodPut, path: "/users/{username}/password", scope: apitypes.ScopeAdmin, tag: "users", asks: true,
 		summary: "Change a user's password", description: "Connections that logged in with the old password are closed.",
 		status: http.StatusNoContent, errors: unchanged, edits: user,
 	}, func(ctx context.Context, in *setPasswordInput) (*apitypes.Warnings, error) {
 		return api.changed(in.Username, api.setPassword(ctx, in.Username, in.Body.Password, true, false))
 	})
 	register(a, operation{
-		id: "setUser", method: http.MethodPut, path: "/users/{username}", scope: apitypes.ScopeAdmin, tag: "users",
+		id: "setUser", method: http.MethodPut, path: "/users/{username}", scope: apitypes.ScopeAdmin, tag: "users", asks: true,
 		summary: "Add a user, or change the password of an existing one",
 		description: "Connections that logged in with the old password are closed. This operation accepts a password of any length; for passwords that " +
 			"people choose, use addUser and setPassword.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotImplemented, http.StatusConflict}, edits: user,
 	}, api.setUser)
 	register(a, operation{
-		id: "deleteUser", method: http.MethodDelete, path: "/users/{username}", scope: apitypes.ScopeAdmin, tag: "users",
+		id: "deleteUser", method: http.MethodDelete, path: "/users/{username}", scope: apitypes.ScopeAdmin, tag: "users", asks: true,
 		summary: "Delete a user", description: "The user's connections are closed. The sessions remain and are available to the next user with this " +
 			"username; to delete them, call deleteClients with username.",
 		errors: unchanged, edits: user,
@@ -193,6 +195,9 @@ func problemOfUserChange(err error) error {
 }
 
 func (api *userAPI) set(ctx context.Context, name, password string, readOnly bool) (replaced bool, err error) {
+	if err := confirmComputed(ctx, func() ([]apitypes.Effect, error) { return []apitypes.Effect{userDisconnections(api.server, name)}, nil }); err != nil {
+		return false, err
+	}
 	if !readOnly {
 		return api.userFile.Set(name, password)
 	}
@@ -215,11 +220,24 @@ func (api *userAPI) deleteUser(ctx context.Context, in *UserInput) (*apitypes.Wa
 	if api.userFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
 	}
+	if err := confirmComputed(ctx, func() ([]apitypes.Effect, error) { return api.deletionEffects(ctx, in.Username) }); err != nil {
+		return nil, err
+	}
 	found, err := api.userFile.Delete(in.Username)
 	if err == nil && !found {
 		return nil, huma.Error404NotFound(noSuchUser)
 	}
 	return api.changed(in.Username, problemOfUserChange(err))
+}
+
+func (api *userAPI) deletionEffects(ctx context.Context, name string) ([]apitypes.Effect, error) {
+	switch found, err := api.user(name); {
+	case found == nil:
+		return nil, err
+	case api.review == nil: // only the review ends the sessions
+		return []apitypes.Effect{apitypes.UserDeleted.Of(name), userDisconnections(api.server, name)}, nil
+	}
+	return userDeletionEffects(ctx, api.server, name, "")
 }
 
 // UserFinder is a UserFile that can return one user, or nil, without listing all of them.

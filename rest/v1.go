@@ -41,6 +41,8 @@ type operation struct {
 	edits *editable
 	// readOnly marks a POST that changes nothing, so that it is not audited.
 	readOnly bool
+	// asks marks an operation that calls Confirm.
+	asks bool
 }
 
 // registerV1 registers the operations of /api/v1 and their OpenAPI document.
@@ -77,8 +79,8 @@ type operationGroup interface{ register(huma.API) }
 
 func (h *Handler) operationGroups() []operationGroup {
 	o := &h.options
-	users := &userAPI{userFile: o.UserFile}
-	clients := &clientAPI{server: o.Server, principal: o.Principal, scans: h.scans, recorder: h.recorder}
+	users := &userAPI{server: o.Server, userFile: o.UserFile}
+	clients := &clientAPI{server: o.Server, principal: o.Principal, scans: h.scans, recorder: h.recorder, bans: o.Bans}
 	return []operationGroup{
 		clients,
 		&logAPI{recorder: h.recorder},
@@ -93,7 +95,7 @@ func (h *Handler) operationGroups() []operationGroup {
 		h.node,
 		&keyAPI{keys: o.Keys, logins: h.tenantLogins, tenants: o.Server.Tenants()},
 		&tenantAPI{tenants: o.Server.Tenants(), requests: &h.tenantRequests, logins: h.tenantLogins, log: h.log},
-		&banAPI{bans: o.Bans, hasTenants: o.Server.Tenants() != nil},
+		&banAPI{server: o.Server, bans: o.Bans, hasTenants: o.Server.Tenants() != nil},
 		&bridgeAPI{bridges: o.Bridges, refused: o.Refused, webhooks: o.Webhooks, sources: o.Sources},
 		&ruleAPI{rules: o.Rules, ruleFile: o.RuleFile},
 		&configListAPI{file: o.Lists, list: "bridges", one: "Bridge", many: "Bridges"},
@@ -198,6 +200,9 @@ func (op *operation) describe(a huma.API) huma.Operation {
 	}
 	if op.edits != nil {
 		op.edits.describe(a, &described)
+	}
+	if op.asks {
+		describeAsking(a, &described)
 	}
 	return described
 }

@@ -71,8 +71,7 @@ type ConfigEntries struct {
 	Entries  []ConfigEntry `json:"entries" nullable:"false" doc:"In file order."`
 }
 
-// LowerRetentionWarning is the warning for which the command line asks for confirmation. It recognizes the text, also
-// from a broker of another version, so do not reword it.
+// LowerRetentionWarning is a warning of a test. The commands of release 0.8 recognize its text, so do not reword it.
 const LowerRetentionWarning = "A retention limit is lower than before. Saving permanently deletes the messages that exceed it."
 
 // ConfigEntryTest is the result of testing valid settings.

@@ -25,23 +25,23 @@ func WarningsIn(header http.Header) (messages []string) {
 	return messages
 }
 
-// ConfirmHeader, with the value ConfirmLockouts, says that a person can be asked. A change that would lock devices out then
-// fails with status 428, where it otherwise succeeds with a warning. Earlier releases ignore a header, unlike a query parameter.
+// ConfirmHeader says that a person can be asked. With ConfirmEffects, a change that has any Effect fails with status 428, until
+// the header has the confirmation from that response. With ConfirmLockouts, only one that would lock devices out does.
+// Responses have the header with ConfirmEffects, because release 0.8 ignores that value.
 const (
 	ConfirmHeader   = "Linnet-Confirm"
+	ConfirmEffects  = "effects"
 	ConfirmLockouts = "lockouts"
 )
-
-// Interactive is the part of a request that has ConfirmHeader.
-type Interactive struct {
-	Confirm string `header:"Linnet-Confirm" doc:"With the value lockouts, a change that would lock devices out fails with status 428. Otherwise it succeeds with a warning."`
-}
-
-// ConfirmsLockouts reports whether the sender wants to be asked.
-func (i Interactive) ConfirmsLockouts() bool { return i.Confirm == ConfirmLockouts }
 
 // CodeHeader identifies an error whose status is ambiguous.
 const CodeHeader = "Linnet-Error-Code"
 
 // CodeUnknownPath means that the route does not exist or is turned off, as opposed to the object that it names.
 const CodeUnknownPath = "unknown_path"
+
+// CodeUnconfirmed means that the response lists effects that need a confirmation.
+const CodeUnconfirmed = "unconfirmed"
+
+// RetainedDeletedHeader has the number of retained messages that retiring a device has deleted.
+const RetainedDeletedHeader = "Linnet-Retained-Deleted"

@@ -25,4 +25,6 @@ type Retirement struct {
 	User          string   `json:"user" enum:"keep,disable,delete" doc:"Disabling or deleting the user also revokes all its certificates."`
 	Revoke        []string `json:"revoke,omitempty" nullable:"false" maxItems:"1000" doc:"The certificates to revoke if the user is kept."`
 	LockOutOthers bool     `json:"lock_out_others,omitempty" doc:"Required to disable or delete a shared user."`
+	Retained      string   `json:"retained,omitempty" maxLength:"65535" doc:"Also delete the retained messages that match this filter."`
+	Ban           bool     `json:"ban,omitempty" doc:"Also ban the client ID."`
 }

@@ -280,6 +280,11 @@ func (h *History) isEmpty(seg *segment) bool {
 
 // Delete deletes the messages that match a filter from all histories. It returns their number, even after an error.
 func (hs *Set) Delete(ctx context.Context, filter string) (deleted int64, err error) {
+	return hs.DeleteUntil(ctx, filter, maxTime)
+}
+
+// DeleteUntil is Delete for the messages with a sequence timestamp up to until.
+func (hs *Set) DeleteUntil(ctx context.Context, filter string, until Time) (deleted int64, err error) {
 	if err := hs.acquire(ctx, hs.writeSlot); err != nil {
 		return 0, err
 	}
@@ -289,7 +294,7 @@ func (hs *Set) Delete(ctx context.Context, filter string) (deleted int64, err er
 	all := hs.all
 	hs.mu.Unlock()
 	for _, h := range all {
-		n, err := h.remove(ctx, filter, func(r *storedMessage) bool { return topics.Match(filter, r.topic) })
+		n, err := h.remove(ctx, filter, func(r *storedMessage) bool { return r.at <= until && topics.Match(filter, r.topic) })
 		h.recount()
 		if deleted += n; err != nil {
 			return deleted, err

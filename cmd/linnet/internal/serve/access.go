@@ -62,7 +62,11 @@ func (b *broker) reloadAccess(next *config.Config, why trigger) (change, error) 
 		return change{}, err
 	}
 	r.Implicit = why < byReload
-	return change{try: r.Import, commit: r.Commit, release: r.Release, disconnects: r.Refuses}, nil
+	c := change{try: r.Import, commit: r.Commit, release: r.Release, disconnects: r.Refuses}
+	if db := b.access.UserDatabase(); db != nil && !next.Access.UserDatabase {
+		c.effects = db.ShutdownEffects()
+	}
+	return c, nil
 }
 
 // prepareDatabaseSetup is the component that turns on the user database through the API.

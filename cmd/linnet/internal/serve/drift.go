@@ -133,7 +133,10 @@ func prepareDifferences(p *plan) startFunc {
 			r.files = p.broker.access.Histories()
 		}
 		r.clearUsers = p.broker.access.ClearAPIUsers
-		api := configapi.DeployedFiles{Current: r.config, Compare: r.differences, Reset: replica.PassBackReset(r.resetToFiles), AcceptOverridden: r.acceptOverridden}
+		api := configapi.DeployedFiles{
+			Current: r.config, Compare: r.differences, Reset: replica.PassBackReset(r.resetToFiles), ResetEffects: r.resetEffects,
+			AcceptOverridden: r.acceptOverridden,
+		}
 		return running{manage: api.Manage}, nil
 	}
 }

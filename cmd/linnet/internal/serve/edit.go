@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -99,7 +100,9 @@ func (r *reloader) store(next *config.Config, edits []config.StoredChange) (done
 		return done, err
 	}
 	if done, err = r.switchTo(next); err != nil {
-		r.logs.Error("cannot apply a change, keeping the previous configuration", "err", err)
+		if !errors.As(err, new(*rest.Unconfirmed)) {
+			r.logs.Error("cannot apply a change, keeping the previous configuration", "err", err)
+		}
 		return done, err
 	}
 	r.metrics.reloads.Add(1) // makes the file alarms compare again
@@ -127,23 +130,27 @@ func (r *reloader) checkSurvivesReload(changes config.StoredChanges, edits []con
 
 // resetStored discards the stored changes with the given IDs, or all, and returns their IDs. It works even if run-time
 // changes are turned off, since it only brings the broker closer to its file.
-func (r *reloader) resetStored(ids []string, asks configapi.Asks) (removed []string, done apitypes.Reloaded, err error) {
+func (r *reloader) resetStored(ctx context.Context, ids []string, confirm configapi.Confirmer) (removed []string, done apitypes.Reloaded, err error) {
+	var ofEntries []apitypes.Effect
+	current := r.config()
+	if next, _, err := withoutStored(current, ids); err == nil && rest.Asks(ctx) {
+		if ofEntries, err = r.stored.effects(ctx, current, next); err != nil {
+			return nil, done, err
+		}
+	}
 	defer r.lock(byChange)()
-	remaining, removed, err := r.current.Stored().Without(ids...)
+	if r.current != current && rest.Asks(ctx) {
+		return nil, done, errors.New("the configuration has just changed; try again")
+	}
+	next, removed, err := withoutStored(r.current, ids)
 	if err != nil {
 		return nil, done, err
 	}
-	next, err := r.current.WithStored(remaining, checkLists)
-	if err != nil {
-		return nil, done, fmt.Errorf("the remaining configuration would not be valid: %w", err)
-	}
-	if slices.ContainsFunc(removed, config.CanDisconnect) {
-		r.asks = asks
-	}
-	isUnconfirmed := asks.Disconnects
-	r.asks.NoAuthentication = isUnconfirmed
-	if isInteractive := asks.Lockouts; isInteractive {
-		r.asks.Deletions = r.current.EntriesNotIn(next)
+	if confirm != nil {
+		r.asking = asking{
+			confirm:       func(effects []apitypes.Effect) error { return confirm(append(effects, ofEntries...)) },
+			mayDisconnect: slices.ContainsFunc(removed, config.CanDisconnect),
+		}
 	}
 	if slices.Contains(ids, config.DatabaseSetting) { // naming the setting is a change of its value
 		protect := r.protect
@@ -152,4 +159,16 @@ func (r *reloader) resetStored(ids []string, asks configapi.Asks) (removed []str
 	}
 	done, err = r.store(next, nil)
 	return slices.DeleteFunc(removed, func(id string) bool { return id == config.DatabaseSetting && r.current.HasStored(id) }), done, err
+}
+
+// withoutStored returns a configuration without the stored changes that have the given IDs, or without any, and their IDs.
+func withoutStored(cfg *config.Config, ids []string) (next *config.Config, removed []string, err error) {
+	remaining, removed, err := cfg.Stored().Without(ids...)
+	if err != nil {
+		return nil, nil, err
+	}
+	if next, err = cfg.WithStored(remaining, checkLists); err != nil {
+		return nil, nil, fmt.Errorf("the remaining configuration would not be valid: %w", err)
+	}
+	return next, removed, nil
 }

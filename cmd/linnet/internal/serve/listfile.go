@@ -79,10 +79,15 @@ func (f *listFile) Change(c rest.EntryChange) (name string, err error) {
 // ChangeEntry implements rest.ListFile.
 func (f *listFile) ChangeEntry(key string, c rest.EntryChange) (name string, discarded []string, err error) {
 	var d *draft
+	finish := func(bool) {}
 	_, err = f.reloader.change(func() (_ *draft, err error) {
 		d, err = draftOf(config.List(key), c, f.reloader.current)
+		if isRenamed := err == nil && c.Name != "" && !c.Delete && d.name != c.Name; isRenamed && config.List(key) == config.BridgeList {
+			finish = f.bridges.CarryPause(c.Name, d.name)
+		}
 		return d, err
 	})
+	finish(err == nil)
 	if err != nil {
 		return "", nil, err
 	}

@@ -26,7 +26,7 @@ func (f *listFile) TestEntry(ctx context.Context, key string, c rest.EntryChange
 	}
 	result.OK, result.Detail = true, "The settings are valid."
 	if list == config.HistoryList {
-		result.Warnings = append(result.Warnings, historyWarnings(current.History, next.History, index)...)
+		result.Warnings = append(result.Warnings, historyWarnings(current.MessageHistories(), next.MessageHistories(), index)...)
 		return result, nil
 	}
 	if list == config.ConsumerList {
@@ -67,8 +67,8 @@ func (f *listFile) bridgeTester() bridges.Tester {
 }
 
 // historyWarnings describes how history i of next overlaps with the others, and whether it would lose messages.
-func historyWarnings(current, next []config.MessageHistory, i int) (all []string) {
-	h := &next[i]
+func historyWarnings(current, next []mqtt.MessageHistory, i int) (all []string) {
+	h := next[i]
 	for j, other := range next {
 		overlaps := func(filter string) bool {
 			return slices.ContainsFunc(other.Filters, func(theirs string) bool { return topics.Overlaps(filter, theirs) })
@@ -78,7 +78,7 @@ func historyWarnings(current, next []config.MessageHistory, i int) (all []string
 		}
 	}
 	for _, old := range current {
-		if old.Name == h.Name && (isLower(h.Age, old.Age) || isLower(historyBytes(h), historyBytes(&old)) || isLower(h.Messages, old.Messages)) {
+		if old.Name == h.Name && hasLowerLimit(h, old) {
 			all = append(all, apitypes.LowerRetentionWarning)
 		}
 	}
@@ -88,9 +88,4 @@ func historyWarnings(current, next []config.MessageHistory, i int) (all []string
 // isLower compares two limits, of which 0 means unlimited.
 func isLower[T ~int | ~int64](limit, before T) bool {
 	return limit > 0 && (before == 0 || limit < before)
-}
-
-// historyBytes returns the size at which a history deletes messages, or 0.
-func historyBytes(h *config.MessageHistory) int64 {
-	return mqtt.MessageHistory{MaximumAge: h.Age, MaximumBytes: h.Bytes, MaximumMessages: h.Messages}.SizeLimit()
 }

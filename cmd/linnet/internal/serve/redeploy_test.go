@@ -9,7 +9,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -87,7 +86,7 @@ func TestChangeThatADeploymentInvalidatesCanBeReset(t *testing.T) {
 	if err := f.deploy("# no bridges\n"); err == nil || !strings.Contains(err.Error(), "config reset rules/r") {
 		t.Fatalf("the reload returns %v", err)
 	}
-	_, _, err := f.reloader.resetStored([]string{"rules/r"}, configapi.Asks{Disconnects: true})
+	_, _, err := f.reloader.resetStored(t.Context(), []string{"rules/r"}, nil)
 	if mustSucceed(t, err, f.reloader.Reload()); len(f.reloader.config().Rules) > 0 {
 		t.Error("the rule is still in effect")
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
@@ -31,13 +30,14 @@ type reloader struct {
 	process    *process
 	metrics    *reloadMetrics
 	server     *mqtt.Server                                 // set by prepareStoredChanges
+	stored     storedMessages                               // set by prepareDeadLetters
 	protect    func(*config.Config) (*config.Config, error) // see prepareProtection; may be nil
 
 	mu      sync.Mutex     // one reload at a time
 	current *config.Config // the one in effect
 	trigger trigger        // of the change in progress
 	changed []string       // the settings that it applies
-	asks    configapi.Asks // what it fails for, so that an operator can confirm it
+	asking  asking
 
 	setsLevel bool // the change replaces a temporary log level, even if log.level stays the same
 }
@@ -55,7 +55,7 @@ const (
 // lock begins a change of the configuration.
 func (r *reloader) lock(why trigger) (unlock func()) {
 	r.mu.Lock()
-	r.trigger, r.asks, r.setsLevel = why, configapi.Asks{}, why != byChange
+	r.trigger, r.asking, r.setsLevel = why, asking{}, why != byChange
 	return r.mu.Unlock
 }
 
@@ -71,6 +71,7 @@ type change struct {
 
 	disconnects func(*mqtt.Client) bool // predicts the effect of commit
 	lockouts    []string                // why clients may fail at their next connection
+	effects     []apitypes.Effect       // others that need a confirmation
 	warnings    []string                // lesser problems
 }
 
@@ -224,7 +225,7 @@ func (r *reloader) apply(next *config.Config) (warnings []string, err error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	if err := r.checkKeepsClients(next, changes); err != nil {
+	if err := r.confirmEffects(next, changes); err != nil {
 		return nil, err
 	}
 	tried, err := runSteps(changes, func(c change) func() error { return c.try })

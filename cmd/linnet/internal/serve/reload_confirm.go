@@ -1,41 +1,120 @@
 package serve
 
 import (
+	"context"
 	"slices"
+	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// editAsking is like edit, but fails instead of having the effects in asks.
-func (r *reloader) editAsking(asks configapi.Asks, derive func(*config.Config) ([]config.StoredChange, error)) (apitypes.Reloaded, error) {
+// editAsking is like edit, but fails if confirm refuses the effects. confirm may be nil.
+func (r *reloader) editAsking(confirm configapi.Confirmer, derive func(*config.Config) ([]config.StoredChange, error)) (apitypes.Reloaded, error) {
 	return r.edit(func(cfg *config.Config) ([]config.StoredChange, error) {
-		r.asks = asks // edit holds mu
-		return derive(cfg)
+		edits, err := derive(cfg)
+		r.asking.confirm = confirm // edit holds mu
+		r.asking.mayDisconnect = slices.ContainsFunc(edits, func(s config.StoredChange) bool { return config.CanDisconnect(s.ID()) })
+		return edits, err
 	})
 }
 
-// checkKeepsClients returns an error if prepared changes have an effect that needs a confirmation. The caller holds mu.
-func (r *reloader) checkKeepsClients(next *config.Config, changes []change) error {
-	effects := configapi.UnconfirmedError{Deletions: r.asks.Deletions}
-	if r.asks.NoAuthentication {
-		effects.NoAuthentication = r.current.AuthenticationLostIn(next)
+// asking is how the change in progress is confirmed.
+type asking struct {
+	confirm configapi.Confirmer // nil if it need not be
+	// mayDisconnect is false if the components' predictions about clients are due to something else, such as an edited file.
+	mayDisconnect bool
+}
+
+// confirmEffects returns an error if prepared changes have an effect that is not confirmed. The caller holds mu.
+func (r *reloader) confirmEffects(next *config.Config, changes []change) error {
+	if r.asking.confirm == nil {
+		return nil
 	}
-	if r.asks.Disconnects {
-		for cl := range r.server.Clients() {
-			if slices.ContainsFunc(changes, func(c change) bool { return c.disconnects != nil && c.disconnects(cl) }) {
-				effects.Disconnects++
-			}
+	effects := settingEffects(r.current, next)
+	for _, c := range changes {
+		effects = append(effects, c.effects...)
+	}
+	if !r.asking.mayDisconnect {
+		return r.asking.confirm(effects)
+	}
+	for _, c := range changes {
+		for _, why := range c.lockouts {
+			effects = append(effects, apitypes.ClientsLockedOut.Of(why))
 		}
 	}
-	if r.asks.Lockouts {
-		for _, c := range changes {
-			effects.Lockouts = append(effects.Lockouts, c.lockouts...)
+	return r.asking.confirm(append(effects, rest.Disconnections(r.server, func(cl *mqtt.Client) bool {
+		return slices.ContainsFunc(changes, func(c change) bool { return c.disconnects != nil && c.disconnects(cl) })
+	})))
+}
+
+// settingEffects returns the effects that follow from two configurations alone.
+func settingEffects(current, next *config.Config) (effects []apitypes.Effect) {
+	if how := current.AuthenticationLostIn(next); how != "" {
+		effects = append(effects, apitypes.AuthenticationOff.Of(how))
+	}
+	for i := range next.Listeners {
+		if l := &next.Listeners[i]; current.Listener(l.ID) == nil && l.ForClients() && next.AnonymousAt(l) == config.Everybody {
+			effects = append(effects, apitypes.OpenListenerAdded.Of(l.ID))
 		}
 	}
-	if effects.Disconnects > 0 || effects.Lockouts != nil || effects.Deletions != nil || effects.NoAuthentication != "" {
-		return effects
+	if ids := current.EntriesNotIn(next); ids != nil {
+		effects = append(effects, apitypes.EntriesDeleted.Of(strings.Join(ids, ", ")))
 	}
-	return nil
+	was, will := &current.Capabilities, &next.Capabilities
+	if isLower(will.MaximumSessionExpiryInterval, was.MaximumSessionExpiryInterval) {
+		effects = append(effects, apitypes.RetentionLowered.Of("capabilities.maximum_session_expiry_interval"))
+	}
+	if isLower(will.MaximumMessageExpiryInterval, was.MaximumMessageExpiryInterval) {
+		effects = append(effects, apitypes.RetentionLowered.Of("capabilities.maximum_message_expiry_interval"))
+	}
+	return effects
+}
+
+// resetEffects describes a reset to the deployed files. Only the node that has them knows their limits, so for a
+// follower's files it cannot count what lower limits delete.
+func (r *reloader) resetEffects(ctx context.Context, d config.Drift) (effects []apitypes.Effect, err error) {
+	ids := config.DifferenceIDs(slices.Concat(d.Differences, d.Overridden))
+	effects = append(effects, apitypes.ChangesDiscarded.Counting(int64(len(ids)), strings.Join(ids, ", ")))
+	var limits []config.Difference
+	for _, diff := range d.Differences {
+		if admitsAnonymousClients(diff) {
+			effects = append(effects, apitypes.AuthenticationOff.Of("in "+diff.ID+", the files may allow clients to connect without a password"))
+		}
+		if strings.HasPrefix(diff.ID, "capabilities.") && strings.Contains(diff.ID, "expiry") {
+			limits = append(limits, diff)
+		}
+	}
+	current := r.config()
+	if deployed, err := loadDeployed(r.load, current); err == nil && !replica.RelayedByFollower(ctx) {
+		ofEntries, err := r.stored.effects(ctx, current, deployed)
+		return slices.Concat(effects, ofEntries, lowerLimits(limits)), err
+	}
+	for _, diff := range d.Differences {
+		list, name, _ := strings.Cut(diff.ID, "/") //arch:ok not a topic
+		if diff.Field == "" && diff.File == config.ValueAbsent {
+			effects = append(effects, r.stored.stranded(config.List(list), name)...)
+		} else if config.List(list) == config.HistoryList || config.List(list) == config.ConsumerList {
+			limits = append(limits, diff)
+		}
+	}
+	return append(effects, lowerLimits(limits)...), nil
+}
+
+func lowerLimits(limits []config.Difference) []apitypes.Effect {
+	if len(limits) == 0 {
+		return nil
+	}
+	return []apitypes.Effect{apitypes.RetentionLowered.Of(strings.Join(config.DifferenceIDs(limits), ", "))}
+}
+
+// admitsAnonymousClients reports whether the files may allow anonymous clients that are refused now. A rule that they omit
+// depends on other settings.
+func admitsAnonymousClients(d config.Difference) bool {
+	isRule := d.ID == "access.anonymous" || d.Field == "anonymous"
+	return isRule && d.File != config.Nobody && d.RunTime != config.Everybody
 }

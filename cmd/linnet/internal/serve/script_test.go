@@ -43,6 +43,10 @@ import (
 //	! stallproof regexp exec args...    the same for a program that must exit with 1 and print the regexp
 //	urls name                           set MQTT, WS, ... and PORT from a broker's line "ready"
 //	api METHOD path [body]              ask the API of the broker in linnet-data; prints status and body
+//	ask effects METHOD path [body]      expect the API to ask about exactly these codes and counts; @file is a CSV body
+//	confirm                             repeat that request with its confirmation; prints status and body
+//	askedall file                       every operation that writes was confirmed, or is listed in the file
+//	capture VAR regexp                  set a variable to the regexp's group in the last output
 //	freeport VAR                        set a variable to a port that is reserved for the script
 //	fillstore dir engine [keep]         write a store with 1000 retained and 2000 queued messages
 //	storeversion dir version            mark a store as one of another format
@@ -63,6 +67,7 @@ func TestScripts(t *testing.T) {
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("PATH", path)
+			env.Values[questionsKey{}] = new(questions)
 			env.Setenv(slowness.IgnoreVariable, "1")
 			env.Defer(func() { checkDataDirs(t, env.WorkDir) })
 			return nil
@@ -72,6 +77,7 @@ func TestScripts(t *testing.T) {
 			"start": start, "await": await, "says": says, "finish": finish, "signal": sendSignal, "exits": exits,
 			"urls": urls, "freeport": freePort, "certificates": makeCertificates, "eventually": eventually, "stallproof": stallProof,
 			"fillstore": fillStore, "storeversion": setStoreVersion, "damage": damage, "api": callAPI, "collector": startCollector, "collected": collected,
+			"ask": askAPI, "confirm": confirmAPI, "askedall": askedAll, "capture": capture,
 		},
 	})
 }

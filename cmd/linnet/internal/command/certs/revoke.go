@@ -110,7 +110,7 @@ func newRevokeCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *c
 	}
 	r.add(cmd)
 	cmd.Flags().StringVar(&r.serial, "serial", "", "revoke only the certificate with this hexadecimal serial `number`")
-	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "do not ask if the device has not switched to its other certificate yet")
+	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "do not ask for confirmation")
 	r.broker = newBroker(cmd.Flags())
 	return cmd
 }

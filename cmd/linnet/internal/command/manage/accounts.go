@@ -2,11 +2,8 @@ package manage
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,60 +30,29 @@ func newAccounts(std cli.Streams) *cobra.Command {
 		})
 	cmd.Example = "  linnet accounts\n  linnet accounts add maria --scope read,publish\n  linnet accounts scopes maria admin\n  linnet accounts delete maria"
 	cmd.AddCommand(newShowListed(std, accountsPath, "an account"), newSetAccount(std), newAddAccount(std), newAccountPassword(std),
-		apiCommand("scopes NAME SCOPE[,SCOPE...]", "Replace the scopes of an account", "", &apiFlags{}, 2, 2,
+		asking(apiCommand("scopes NAME SCOPE[,SCOPE...]", "Replace the scopes of an account", "", &apiFlags{}, 2, 2,
 			func(ctx context.Context, api *apiClient, args []string) error {
-				return setScopes(ctx, std, api, args[0], strings.Split(args[1], ","))
-			}),
-		newDeleteAccount(std))
+				return setScopes(ctx, api, args[0], strings.Split(args[1], ","))
+			})),
+		newDeleteAccount())
 	return cmd
 }
 
-// setScopes first asks on a terminal if the account would lose its API keys.
-func setScopes(ctx context.Context, std cli.Streams, api *apiClient, account string, scopes []string) error {
-	if _, interactive := std.Terminal(); interactive && !slices.Contains(scopes, string(apitypes.ScopeAdmin)) {
-		if err := confirmRevocation(ctx, std, api, account, "replace them with those of another account first"); err != nil {
-			return err
-		}
-	}
+func setScopes(ctx context.Context, api *apiClient, account string, scopes []string) error {
 	return api.call(ctx, http.MethodPatch, accountPath(account), nil, map[string]any{"scopes": scopes}, nil)
 }
 
-func newDeleteAccount(std cli.Streams) *cobra.Command {
+func newDeleteAccount() *cobra.Command {
 	var keysTo string
-	var yes bool
 	const short = "Delete an account, end its sessions and revoke its API keys"
 	cmd := apiCommand("delete NAME", short, short+".\nOn a terminal, it first lists the keys and asks for confirmation.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			if _, interactive := std.Terminal(); interactive && !yes && keysTo == "" {
-				if err := confirmRevocation(ctx, std, api, args[0], "use --keys-to ACCOUNT"); err != nil {
-					return err
-				}
-			}
 			query := url.Values{}
 			set(query, "keys_to", keysTo)
 			return api.call(ctx, http.MethodDelete, accountPath(args[0]), query, nil, nil)
 		})
 	cmd.Flags().StringVar(&keysTo, "keys-to", "", "hand the API keys over to this `account`, or to admin, instead of revoking them")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
-}
-
-// confirmRevocation lists the API keys of an account, if it has any, and asks whether to revoke them.
-func confirmRevocation(ctx context.Context, std cli.Streams, api *apiClient, account, remedy string) error {
-	var list struct{ Keys []apitypes.Key }
-	if err := api.call(ctx, http.MethodGet, "/keys", nil, nil, &list); err != nil {
-		return err
-	}
-	var owned strings.Builder
-	for i := range list.Keys {
-		if key := &list.Keys[i]; key.Account == account {
-			fmt.Fprintf(&owned, "  %s  %s\n", key.ID, printableText(key.Name))
-		}
-	}
-	if owned.Len() > 0 && !std.Confirm("This revokes the account's API keys:\n"+owned.String()+"Continue?") {
-		return errors.New("nothing was changed; if the keys are still needed, " + remedy)
-	}
-	return nil
+	return asking(cmd)
 }
 
 const accountPromptHelp = "The password is prompted for, or read from standard input. Only its hash is saved."
@@ -130,7 +96,7 @@ func newSetAccount(std cli.Streams) *cobra.Command {
 		if len(scopes) == 0 {
 			return cli.Usagef("accounts set requires --scope; to change the password, use linnet accounts password NAME")
 		}
-		return setScopes(ctx, std, api, args[0], scopes)
+		return setScopes(ctx, api, args[0], scopes)
 	})
 	cmd.Flags().StringSliceVar(&scopes, "scope", nil, "new permissions of the account: metrics, inspect, read, publish or admin")
 	return cmd

@@ -68,7 +68,7 @@ func (f *apiFlags) register(to *pflag.FlagSet) {
 // If none of them has a URL, an API key is sent to the default address, since its user may have no access to the
 // data directory. The admin secret is not: the directory's broker is not there, and another program may be.
 func (f *apiFlags) client() (*apiClient, error) {
-	c, pinned := &apiClient{base: cmp.Or(f.url, f.getenv("LINNET_API"))}, ""
+	c, pinned := &apiClient{base: cmp.Or(f.url, f.getenv("LINNET_API")), asker: new(asker)}, ""
 	if c.base == "" {
 		text, err := os.ReadFile(filepath.Join(f.data, datadir.URLFile))
 		switch c.dataDir = f.data; {
@@ -201,15 +201,17 @@ type apiClient struct {
 	unresolved        *apiFlags // not nil while dataDir has no URL; see resolve
 
 	warnings []string // about the changes so far
-	confirms bool     // requests have apitypes.ConfirmHeader
+	asker    *asker
 }
 
 // apiError is an error response from the API.
 type apiError struct {
 	status int
 	text   string
-	detail string // text without the errors of single parameters
 	code   string // see apitypes.CodeHeader
+
+	effects      []apitypes.Effect // with apitypes.CodeUnconfirmed
+	confirmation string
 }
 
 // Error returns the API's message.
@@ -268,8 +270,19 @@ func (c *apiClient) open(ctx context.Context, method, path string, query url.Val
 }
 
 // send is like open, with the headers of the request and of the response.
-func (c *apiClient) send(ctx context.Context, method, path string, query url.Values, body io.Reader, header http.Header) (*http.Response, error) {
-	return c.sendTo(ctx, method, "/api/v1"+path, query, body, header)
+func (c *apiClient) send(ctx context.Context, method, path string, query url.Values, body io.Reader, header http.Header) (resp *http.Response, err error) {
+	text, isText := body.(*bytes.Reader)
+	if method == http.MethodGet || !isText && body != http.NoBody { // the sender of a stream calls confirmed itself
+		return c.sendTo(ctx, method, "/api/v1"+path, query, body, header)
+	}
+	err = c.confirmed(ctx, func() (err error) {
+		if isText {
+			body = new(*text) // from the beginning
+		}
+		resp, err = c.sendTo(ctx, method, "/api/v1"+path, query, body, header.Clone()) //nolint:bodyclose // the caller does
+		return err
+	})
+	return resp, err
 }
 
 // sendTo is like send, for a path that starts at the server's root.
@@ -291,8 +304,8 @@ func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.V
 	}
 	r.Header = header
 	r.Header.Set("User-Agent", "linnet/"+cli.Release())
-	if c.confirms {
-		r.Header.Set(apitypes.ConfirmHeader, apitypes.ConfirmLockouts)
+	if method != http.MethodGet && c.asker.header != "" {
+		r.Header.Set(apitypes.ConfirmHeader, c.asker.header)
 	}
 	if c.key != "" {
 		r.Header.Set("Authorization", "Bearer "+c.key)
@@ -302,6 +315,9 @@ func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.V
 	resp, err := c.http.Do(r)
 	if err != nil {
 		return nil, c.unreachable(err)
+	}
+	if resp.Header.Get(apitypes.ConfirmHeader) != "" {
+		c.asker.brokerAsks.Store(true)
 	}
 	if warnings := apitypes.WarningsIn(resp.Header); warnings != nil {
 		c.warnings = append(c.warnings, warnings...)
@@ -316,17 +332,18 @@ func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.V
 // errorFrom reads an RFC 9457 problem document.
 func errorFrom(resp *http.Response) error {
 	var p struct {
-		Detail string
-		Errors []struct{ Message, Location string }
+		Detail       string
+		Errors       []struct{ Message, Location string }
+		Effects      []apitypes.Effect
+		Confirmation string
 	}
-	text, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	if err != nil || json.Unmarshal(text, &p) != nil || p.Detail == "" {
 		p.Detail = strings.ToLower(http.StatusText(resp.StatusCode))
 		if line, _, _ := strings.Cut(string(text), "\n"); line != "" && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
 			p.Detail = textfile.Excerpt(line, 200) + "; is this the management API?" // another server, or port
 		}
 	}
-	detail := p.Detail
 	for _, e := range p.Errors {
 		p.Detail += "; " + strings.TrimSpace(e.Location+" "+e.Message)
 	}
@@ -336,9 +353,9 @@ func errorFrom(resp *http.Response) error {
 			p.Detail = "the management API rejected the credentials; check --api-key and --data"
 		}
 	case http.StatusUnprocessableEntity:
-		return cli.WrongUsage(&apiError{resp.StatusCode, p.Detail, detail, resp.Header.Get(apitypes.CodeHeader)})
+		return cli.WrongUsage(&apiError{status: resp.StatusCode, text: p.Detail, code: resp.Header.Get(apitypes.CodeHeader)})
 	}
-	return &apiError{resp.StatusCode, p.Detail, detail, resp.Header.Get(apitypes.CodeHeader)}
+	return &apiError{resp.StatusCode, p.Detail, resp.Header.Get(apitypes.CodeHeader), p.Effects, p.Confirmation}
 }
 
 func isNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }

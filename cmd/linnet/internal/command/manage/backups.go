@@ -35,10 +35,10 @@ func newBackups(std cli.Streams) *cobra.Command {
 				return []string{b.Name, ago(&b.Created), bytesize.Format(b.Bytes), strconv.FormatInt(b.Records, 10), strconv.FormatInt(b.Damaged, 10), contents}
 			})
 		})
-	cmd.AddCommand(newShowListed(std, "/backups", "a backup"), newBackupDownload(std), apiCommand("delete NAME", "Delete a backup", "Delete a backup from the broker's backup directory.", &apiFlags{}, 1, 1,
+	cmd.AddCommand(newShowListed(std, "/backups", "a backup"), newBackupDownload(std), asking(apiCommand("delete NAME", "Delete a backup", "Delete a backup from the broker's backup directory.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			return api.call(ctx, http.MethodDelete, "/backups/"+url.PathEscape(args[0]), nil, nil, nil)
-		}))
+		})))
 	return cmd
 }
 

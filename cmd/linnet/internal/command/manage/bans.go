@@ -82,7 +82,7 @@ func newAddBan() *cobra.Command {
 	f.criteria(cmd)
 	cmdline.DurationVar(cmd.Flags(), &duration, "for", 0, "`duration` of the ban, such as 24h or 7d (default: until it is removed)")
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` to record with the ban, for operators")
-	return cmd
+	return asking(cmd)
 }
 
 func newRemoveBan() *cobra.Command {

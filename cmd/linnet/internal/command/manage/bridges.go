@@ -105,7 +105,7 @@ func since(t time.Time) string {
 func bridgePath(name, action string) string { return "/bridges/" + url.PathEscape(name) + "/" + action }
 
 func newChangeBridges(action, short, long string) *cobra.Command {
-	return apiCommand(action+" NAME...", short, long, &apiFlags{}, 1, 1000, func(ctx context.Context, api *apiClient, args []string) error {
+	cmd := apiCommand(action+" NAME...", short, long, &apiFlags{}, 1, 1000, func(ctx context.Context, api *apiClient, args []string) error {
 		for _, name := range args {
 			if err := api.call(ctx, http.MethodPost, bridgePath(name, action), nil, nil, nil); err != nil {
 				return err
@@ -116,6 +116,10 @@ func newChangeBridges(action, short, long string) *cobra.Command {
 		}
 		return nil
 	})
+	if action == "resume" {
+		asking(cmd)
+	}
+	return cmd
 }
 
 func newTryBridge(std cli.Streams) *cobra.Command {

@@ -33,7 +33,7 @@ func (c *apiClient) warnAboutQueues(ctx context.Context, queue string) {
 	}
 }
 
-// offerToDiscardQueue reports the queue that a new bridge would inherit, and deletes it if discard is set or the user agrees.
+// offerToDiscardQueue reports the queue that a new bridge would inherit, and deletes it if discard is set.
 func (c entryCommands) offerToDiscardQueue(ctx context.Context, api *apiClient, name, text string, discard bool) error {
 	id := mqtt.CollectorPrefix + "bridge:" + name
 	var page struct{ Clients []clientEntry }
@@ -53,7 +53,9 @@ func (c entryCommands) offerToDiscardQueue(ctx context.Context, api *apiClient, 
 		messages += left[i].Queued + left[i].Inflight
 	}
 	cli.Eprintf(c.std.Err, "A deleted bridge named %s has left a queue with %s.\n", printable(name), plural(messages, "message"))
-	if _, interactive := c.std.Terminal(); discard || interactive && c.std.Confirm("Discard the queue instead of sending it to the new target?") {
+	if discard {
+		defer func(a *asker) { api.asker = a }(api.asker)
+		api.asker = new(asker) // the flag is the answer
 		for i := range left {
 			if err := api.call(ctx, http.MethodDelete, clientPath(left[i].ClientID), nil, nil, nil); err != nil {
 				return err

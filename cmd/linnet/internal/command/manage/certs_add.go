@@ -202,9 +202,8 @@ func (a *deviceUsers) ensureUser(ctx context.Context, api *apiClient, name, tena
 	case hasStatus(err, http.StatusForbidden) && len(a.changes) == 0: // a key with the scope certificates cannot read users
 		return nil
 	case isUnknownPath(err):
-		if err := a.confirmFirstUser(ctx, api); err != nil {
-			return err
-		}
+		api.asker = &asker{std: a.std, enabled: true, yes: a.yes}
+		api.insistOn(apitypes.AnonymousLockedOut)
 		return api.call(ctx, http.MethodPost, userDatabasePath+"first-user", nil, o, nil)
 	case !hasStatus(err, http.StatusNotFound):
 		return err
@@ -213,24 +212,6 @@ func (a *deviceUsers) ensureUser(ctx context.Context, api *apiClient, name, tena
 		api.warnings = append(api.warnings, fmt.Sprintf("the new user %q has no permissions of its own; grant them with linnet users add-rule or linnet users set --add-role", name))
 	}
 	return api.call(ctx, http.MethodPost, users.listPath(), nil, o, nil)
-}
-
-// confirmFirstUser asks before the user database takes away the access of connected clients, which are all anonymous.
-func (a *deviceUsers) confirmFirstUser(ctx context.Context, api *apiClient) error {
-	var list apitypes.ConfigListenerList
-	if err := api.call(ctx, http.MethodGet, listenersPath, nil, nil, &list); isUnknownPath(err) {
-		return errors.New("the broker is too old to have a CA; upgrade it, or use linnet certs --client")
-	} else if err != nil {
-		return err
-	}
-	n := 0
-	for _, l := range list.Listeners {
-		n += l.Clients
-	}
-	if n == 0 || a.yes || a.std.Confirm("linnet: this enables the user database, which would lock out "+plural(n, "connected client")+" without a user. Continue?") {
-		return nil
-	}
-	return errors.New("nothing was changed; use --yes to continue without confirmation")
 }
 
 // write creates the files, and returns their paths as lines. After an error it leaves none.

@@ -72,7 +72,8 @@ func (b *CertsBroker) Revoke(ctx context.Context, name, serial string, yes bool)
 		return false, err
 	}
 	defer api.printWarnings(b.std.Err)
-	err = api.withConfirmation(b.std, yes, func(bool) error { return api.call(ctx, http.MethodDelete, certificatesPath, query, nil, &revoked) })
+	api.asker = &asker{std: b.std, enabled: true, yes: yes}
+	err = api.call(ctx, http.MethodDelete, certificatesPath, query, nil, &revoked)
 	if hasStatus(err, http.StatusNotFound) {
 		return false, nil
 	} else if err != nil {

@@ -180,11 +180,11 @@ func newDisconnect() *cobra.Command {
 }
 
 func newDeleteSession(std cli.Streams) *cobra.Command {
-	f, offline, yes := &clientFlags{}, false, false
+	f, offline := &clientFlags{}, false
 	cmd := apiCommand("delete [CLIENT...]", "Delete sessions, with their subscriptions and queued messages",
 		"Permanently delete the named sessions, or all sessions that match the flags.\n"+
 			"Their clients are disconnected, and their subscriptions and queued messages are\n"+
-			"deleted. With flags, the command asks for confirmation.", &f.apiFlags, 0, math.MaxInt,
+			"deleted. With flags, the command asks for confirmation even in a script.", &f.apiFlags, 0, math.MaxInt,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			connected := ""
 			if offline {
@@ -197,18 +197,12 @@ func newDeleteSession(std cli.Streams) *cobra.Command {
 			if len(args) > 0 {
 				return deleteSessions(ctx, api, args)
 			}
-			if !yes {
-				if err := confirm(std, `Delete all sessions that match these flags ("linnet sessions" lists them)?`); err != nil {
-					return err
-				}
-			}
-			deleted, err := api.deleteAll(ctx, "/clients", query)
-			return errors.Join(err, std.Print(plural(deleted, "session")+" deleted\n"))
+			api.insistOn(apitypes.SessionsDeleted)
+			return api.deleteAndReport(ctx, std, "/clients", query, "session")
 		})
 	f.selectors(cmd)
 	cmd.Flags().BoolVar(&offline, "offline", false, "only offline sessions")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
+	return asking(cmd)
 }
 
 func deleteSessions(ctx context.Context, api *apiClient, ids []string) error {

@@ -16,6 +16,7 @@ import (
 // queuedEntry is a session's message as the API shows it.
 type queuedEntry struct {
 	retainedEntry
+	ID           string
 	PayloadBytes int `json:"payload_bytes"`
 	Sent         bool
 	QueuedAt     time.Time `json:"queued_at"`
@@ -39,7 +40,7 @@ func (m *queuedEntry) cells() []string {
 	if payload == "" && m.PayloadBytes > 0 {
 		payload = "(requires the read scope)"
 	}
-	return []string{m.Topic, digits(m.QoS), state, age, expires, payload}
+	return []string{m.Topic, digits(m.QoS), state, age, expires, payload, m.ID}
 }
 
 const internalQueueHelp = "\nFor the queue of a bridge, CLIENT is linnet:bridge:NAME, and for a rule linnet:bridge:rule:NAME.\n" +
@@ -51,7 +52,7 @@ func newSessionQueue(std cli.Streams) *cobra.Command {
 		"List the messages that a client has not acknowledged, oldest first.\n"+
 			`The state is "sent" if the client has been sent the message, or may have been.`+internalQueueHelp, f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			t := newTable(std.Out, f.json, "TOPIC", "QOS", "STATE", "AGE", "EXPIRES", "PAYLOAD").ifEmpty(std.Err, "no messages are queued")
+			t := newTable(std.Out, f.json, "TOPIC", "QOS", "STATE", "AGE", "EXPIRES", "PAYLOAD", "ID").ifEmpty(std.Err, "no messages are queued")
 			return printPages(ctx, api, std, pages{clientPath(args[0]) + "/queue", "messages", url.Values{}, limit}, t, (*queuedEntry).cells)
 		})
 	limitFlag(cmd, &limit)
@@ -61,8 +62,9 @@ func newSessionQueue(std cli.Streams) *cobra.Command {
 func newPurgeSession(std cli.Streams) *cobra.Command {
 	f, all := &apiFlags{}, false
 	var request struct {
-		Filter string `json:"filter,omitempty"`
-		Sent   bool   `json:"sent,omitempty"`
+		Filter string   `json:"filter,omitempty"`
+		IDs    []string `json:"ids,omitempty"`
+		Sent   bool     `json:"sent,omitempty"`
 	}
 	cmd := apiCommand("purge [CLIENT]", "Remove queued messages from a session, or from all",
 		"Permanently remove the messages that have not been sent to a client, or with --all to any client.\n"+
@@ -72,6 +74,8 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 			switch {
 			case all == (len(args) == 1):
 				return cli.Usagef("pass either a client ID or --all")
+			case all && request.IDs != nil:
+				return cli.Usagef("--id requires a client ID instead of --all")
 			case all && request.Filter == "":
 				return cli.Usagef("--all requires --topic with a filter")
 			case !all:
@@ -96,7 +100,8 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 	cmd.Flags().StringVarP(&request.Filter, "topic", "t", "", "only messages whose topic matches this `filter`")
 	cmd.Flags().BoolVar(&request.Sent, "sent", false, "also remove QoS 1 messages that may have been sent, if their session is offline or a bridge's")
 	cmd.Flags().BoolVar(&all, "all", false, "purge the sessions of all clients; requires --topic")
-	return cmd
+	cmd.Flags().StringSliceVar(&request.IDs, "id", nil, "only the message with this `ID` from linnet sessions queue; repeatable")
+	return asking(cmd)
 }
 
 // describeRuleBacklogs names the rules that may still publish a message that a purge has withdrawn.

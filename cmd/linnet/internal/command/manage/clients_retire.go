@@ -1,13 +1,14 @@
 package manage
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,7 +23,7 @@ type retireFlags struct {
 	apiFlags
 	user, retained string
 	revoke         []string
-	ban, yes       bool
+	ban            bool
 }
 
 func newRetireClient(std cli.Streams) *cobra.Command {
@@ -39,7 +40,7 @@ func newRetireClient(std cli.Streams) *cobra.Command {
 	cmd.Flags().StringSliceVar(&f.revoke, "revoke", nil, "if the user is kept, revoke the certificate with this `serial` number")
 	cmd.Flags().StringVar(&f.retained, "retained", "", "also delete the retained messages that match this `filter`")
 	cmd.Flags().BoolVar(&f.ban, "ban", false, "also ban its client ID, so that it cannot reconnect with a shared user")
-	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
+	asking(cmd)
 	cmd.Example = "  linnet clients retire pump-7\n  linnet clients retire pump-7 --user keep --retained 'pumps/7/#'"
 	return cmd
 }
@@ -68,98 +69,54 @@ func (f *retireFlags) retire(ctx context.Context, api *apiClient, std cli.Stream
 		return err
 	}
 	r := apitypes.Retirement{Username: plan.Username, User: cmp.Or(f.user, cmp.Or(plan.UserActions...)), Revoke: f.revoke, LockOutOthers: plan.Shared}
+	r.Retained, r.Ban = f.retained, f.ban
 	if !slices.Contains(plan.UserActions, r.User) {
 		return cli.Usagef("invalid --user %q; for this client, use %s", f.user, strings.Join(plan.UserActions, " or "))
 	}
-	retained, err := f.retainedStep(ctx, api)
+	for _, note := range slices.Concat(f.kept(&plan, r.User), plan.Warnings) {
+		cli.Eprintf(std.Err, "Note: %s\n", printableText(note))
+	}
+	api.insistOn(apitypes.ClientForgotten, apitypes.SessionDeleted)
+	api.asker.alwaysShows = true
+	request, _ := json.Marshal(r) // it has only strings and booleans
+	done, err := api.send(ctx, http.MethodPost, path, nil, bytes.NewReader(request), http.Header{"Content-Type": {"application/json"}})
 	if err != nil {
 		return err
 	}
-	cli.Eprintf(std.Err, "Retiring %q will:\n", id)
-	for _, step := range append(f.steps(&plan, r.User), retained) {
-		cli.Eprintf(std.Err, "  %s\n", printableText(step))
+	_ = done.Body.Close()                                                       // it is empty
+	deleted, _ := strconv.Atoi(done.Header.Get(apitypes.RetainedDeletedHeader)) // 0 if it is missing
+	if f.json {
+		return printJSON(std.Out, map[string]any{"client_id": id, "username": r.Username, "user": r.User, "retained_deleted": deleted})
 	}
-	for _, warning := range plan.Warnings {
-		cli.Eprintf(std.Err, "Note: %s\n", printableText(warning))
-	}
-	if !f.yes {
-		if err := confirm(std, "Continue?"); err != nil {
-			return err
-		}
-	}
-	if err := f.apply(ctx, api, id, &r); err != nil {
-		return err
-	}
-	deleted, text := 0, "retired "+printable(id)+"\n"
+	text := "retired " + printable(id) + "\n"
 	if f.retained != "" {
-		deleted, err = api.deleteAll(ctx, "/retained", filterQuery([]string{f.retained}))
 		text += plural(deleted, "retained message") + " deleted\n"
 	}
-	if f.json {
-		return errors.Join(err, printJSON(std.Out, map[string]any{"client_id": id, "username": r.Username, "user": r.User, "retained_deleted": deleted}))
-	}
-	return errors.Join(err, std.Print(text))
+	return std.Print(text)
 }
 
-// apply adds the ban first, so that the device cannot start a new session.
-func (f *retireFlags) apply(ctx context.Context, api *apiClient, id string, r *apitypes.Retirement) error {
-	if f.ban {
-		if err := api.call(ctx, http.MethodPost, "/bans", nil, apitypes.Ban{ClientID: id, Reason: "retired"}, nil); err != nil {
-			return err
-		}
+// kept describes what stays, with the flags that remove it. The broker describes the rest.
+func (f *retireFlags) kept(plan *apitypes.RetirementPlan, userAction string) (notes []string) {
+	if f.retained == "" {
+		notes = append(notes, "this keeps its retained messages (see --retained)")
 	}
-	err := api.call(ctx, http.MethodPost, clientPath(id)+"/retirement", nil, r, nil)
-	if err != nil && f.ban {
-		return fmt.Errorf("the client ID is banned, but the rest failed: %w", err)
+	if userAction != apitypes.UserKeep {
+		return notes
 	}
-	return err
-}
-
-// steps describes what happens to each thing that belongs to the device.
-func (f *retireFlags) steps(plan *apitypes.RetirementPlan, userAction string) (steps []string) {
 	if plan.Username != "" {
-		steps = append(steps, fmt.Sprintf("%s user %q (see --user)", userAction, plan.Username))
+		notes = append(notes, fmt.Sprintf("this keeps user %q (see --user)", plan.Username))
 	}
 	for _, serial := range plan.Certificates {
 		name := "certificate " + serial
 		if serial == plan.CertificateInUse {
 			name += ", which it is using"
 		}
-		if userAction != apitypes.UserKeep || slices.Contains(f.revoke, serial) {
-			steps = append(steps, "revoke "+name)
-		} else {
-			steps = append(steps, "keep "+name+" (see --revoke)")
+		if !slices.Contains(f.revoke, serial) {
+			notes = append(notes, "this keeps "+name+" (see --revoke)")
 		}
 	}
-	if f.ban {
-		steps = append(steps, "ban its client ID")
-	} else if userAction == apitypes.UserKeep {
-		steps = append(steps, "let it reconnect while its credentials are valid (see --ban)")
+	if !f.ban {
+		notes = append(notes, "it can reconnect while its credentials are valid (see --ban)")
 	}
-	if plan.Session {
-		steps = append(steps, "delete its session, with "+plural(plan.Queued, "queued message"))
-	}
-	return append(steps, "remove it from the list of clients")
-}
-
-// retainedStep describes what happens to the retained messages.
-func (f *retireFlags) retainedStep(ctx context.Context, api *apiClient) (string, error) {
-	if f.retained == "" {
-		return "keep its retained messages (see --retained)", nil
-	}
-	count := 0
-	for q := (url.Values{"filter": {f.retained}, "limit": {"1000"}}); ; {
-		var page struct {
-			Messages []struct{}
-			Next     string
-		}
-		if err := api.call(ctx, http.MethodGet, "/retained", q, nil, &page); err != nil {
-			return "", err
-		}
-		count += len(page.Messages)
-		if page.Next == "" {
-			return fmt.Sprintf("delete all retained messages that match %q (now %d)", f.retained, count), nil
-		}
-		q.Set("cursor", page.Next)
-	}
+	return notes
 }

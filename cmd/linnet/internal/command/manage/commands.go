@@ -56,6 +56,7 @@ func apiCommand(use, short, long string, f *apiFlags, minArgs, maxArgs int, run 
 			if err != nil {
 				return err
 			}
+			api.asker = newAsker(cmd)
 			err = run(cmd.Context(), api, args)
 			api.printWarnings(cmd.ErrOrStderr())
 			return err

@@ -52,7 +52,6 @@ func newConfigShow(std cli.Streams) *cobra.Command {
 
 func newConfigSet(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	yes := false
 	cmd := apiCommand("set KEY=VALUE...", "Change settings of a running broker",
 		"Change settings. Either all of them are saved and applied, or none. Separate the\n"+
 			"items of a list with commas, and write a list of sections, such as webhooks, as\n"+
@@ -64,7 +63,7 @@ func newConfigSet(std cli.Streams) *cobra.Command {
 				return err
 			}
 			var done apitypes.Reloaded
-			if err := api.callAsking(ctx, std, yes, http.MethodPatch, "/config/settings", map[string]any{"settings": values}, &done); err != nil {
+			if err := api.callAsking(ctx, http.MethodPatch, "/config/settings", map[string]any{"settings": values}, &done); err != nil {
 				return err
 			}
 			if f.json {
@@ -72,7 +71,7 @@ func newConfigSet(std cli.Streams) *cobra.Command {
 			}
 			return showReloaded(std, &done)
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, disconnectUsage)
+	asking(cmd)
 	cmd.Example = "  linnet config set limits.maximum_clients=5000 queues.maximum_bytes=128MiB\n" +
 		"  linnet config set capabilities.maximum_packet_size=64KiB\n" +
 		"  linnet config set backups.interval=24h"

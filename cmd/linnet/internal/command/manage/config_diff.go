@@ -3,7 +3,6 @@ package manage
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -107,59 +106,17 @@ func newConfigDiff(std cli.Streams) *cobra.Command {
 
 const noDifferences = "the configuration in effect matches the deployed files\n"
 
-// retentionLimits returns the IDs of the differences that can affect how long stored data is kept.
-func retentionLimits(all []config.Difference) []string {
-	var limits []config.Difference
-	for _, d := range all {
-		ofHistory := strings.HasPrefix(d.ID, "history/") && d.Field != ""
-		isExpiry := strings.HasPrefix(d.ID, "capabilities.") && strings.Contains(d.ID, "expiry")
-		if ofHistory || isExpiry {
-			limits = append(limits, d)
-		}
-	}
-	return config.DifferenceIDs(limits)
-}
-
 const anonymousSetting = "access.anonymous"
 
-// admitsAnonymousClients reports whether the files may allow anonymous clients that are refused now. A rule that they omit
-// depends on other settings.
-func admitsAnonymousClients(d config.Difference) bool {
-	isRule := d.ID == anonymousSetting || d.Field == "anonymous"
-	return isRule && d.File != config.Nobody && d.RunTime != config.Everybody
-}
-
-// confirmReset shows the list, and asks unless yes is set.
-func (c *apiClient) confirmReset(ctx context.Context, std cli.Streams, yes bool) error {
+// resetToFiles exits with cli.ExitIncomplete if a difference remains.
+func (c *apiClient) resetToFiles(ctx context.Context, std cli.Streams, asJSON bool) error {
 	shown, err := c.differences(ctx)
 	if err != nil {
 		return err
 	}
 	_, _ = io.WriteString(std.Err, shown.Text(wholeList)) // it belongs to the question
-	if ids := retentionLimits(shown.Differences); len(ids) > 0 {
-		cli.Eprintf(std.Err, "linnet: warning: a lower limit in the files permanently deletes messages or sessions; check %s\n", printableText(strings.Join(ids, ", ")))
-	}
-	if slices.ContainsFunc(shown.Differences, admitsAnonymousClients) {
-		cli.Eprintf(std.Err, "linnet: warning: this turns authentication off wherever the files allow clients to connect without a password\n")
-	}
-	if yes || shown.IsEmpty() {
-		return nil
-	}
-	if !std.Confirm("linnet: apply the files as they are? This can disconnect clients, and restores the logins that the files contain.") {
-		return errors.New("nothing was changed; use --yes to reset without confirmation")
-	}
-	now, err := c.differences(ctx)
-	if err == nil && !slices.Equal(now.Differences, shown.Differences) {
-		return errors.New("nothing was changed, because the list is no longer current; repeat the command")
-	}
-	return err
-}
-
-// resetToFiles exits with cli.ExitIncomplete if a difference remains.
-func (c *apiClient) resetToFiles(ctx context.Context, std cli.Streams, asJSON, yes bool) error {
-	if err := c.confirmReset(ctx, std, yes); err != nil {
-		return err
-	}
+	c.insistOn(apitypes.ChangesDiscarded)
+	c.asker.alwaysShows = true
 	var done apitypes.Reloaded
 	if err := c.call(ctx, http.MethodPost, differencesPath+"/reset", nil, nil, &done); err != nil {
 		return err
@@ -179,9 +136,7 @@ func (c *apiClient) resetToFiles(ctx context.Context, std cli.Streams, asJSON, y
 	}
 	if len(done.WaitingForRestart) > 0 {
 		cli.Eprintf(std.Err, "linnet: run \"linnet reload --restart\" to apply %s\n", printableText(strings.Join(done.WaitingForRestart, ", ")))
-	} else if slices.Contains(config.DifferenceIDs(left.Differences), config.DatabaseSetting) {
-		cli.Eprintf(std.Err, "linnet: the user database stays enabled, because its users protect this broker; set %s in the file\n", config.DatabaseSetting)
-	} else if isIncomplete {
+	} else if isIncomplete && !slices.Contains(config.DifferenceIDs(left.Differences), config.DatabaseSetting) { // that has a warning
 		cli.Eprintf(std.Err, "linnet: run \"linnet reload\" on the node that has those files\n")
 	}
 	if asJSON {

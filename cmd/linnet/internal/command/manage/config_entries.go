@@ -69,7 +69,7 @@ func newGetEntry(std cli.Streams) *cobra.Command {
 }
 
 func newApplyEntry(std cli.Streams) *cobra.Command {
-	f, yes := &apiFlags{}, false
+	f := &apiFlags{}
 	cmd := apiCommand("apply LIST FILE", "Add or replace a rule, bridge or history of a running broker",
 		"Save the YAML in FILE as one entry of LIST, which is rules, bridges, history or consumers.\n"+
 			"It replaces the entry with the same name. Use - to read standard input.", f, 2, 2,
@@ -88,13 +88,13 @@ func newApplyEntry(std cli.Streams) *cobra.Command {
 			if strings.TrimSpace(string(text)) == "" {
 				return cli.Usagef("the input is empty; provide the YAML of one %s, such as name: NAME followed by its settings", config.List(args[0]).Noun())
 			}
-			saved, err := entryCommands{std, config.List(args[0])}.apply(ctx, api, string(text), yes)
+			saved, err := entryCommands{std, config.List(args[0])}.apply(ctx, api, string(text))
 			if err != nil {
 				return err
 			}
 			return showSaved(std, api, f.json, args[0], &saved)
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, lowerRetentionUsage)
+	asking(cmd)
 	cmd.Example = "  linnet config apply rules hot.yaml"
 	return cmd
 }
@@ -112,7 +112,7 @@ func showSaved(std cli.Streams, api *apiClient, asJSON bool, list string, saved 
 }
 
 // apply adds an entry, or replaces the one with the same name.
-func (c entryCommands) apply(ctx context.Context, api *apiClient, text string, yes bool) (saved apitypes.ConfigEntry, err error) {
+func (c entryCommands) apply(ctx context.Context, api *apiClient, text string) (saved apitypes.ConfigEntry, err error) {
 	replaces := ""
 	if name := config.EntryName(text); name != "" { // otherwise the broker explains what is wrong
 		old, err := api.entryText(ctx, c.route(), name)
@@ -123,7 +123,7 @@ func (c entryCommands) apply(ctx context.Context, api *apiClient, text string, y
 			replaces = name
 		}
 	}
-	return c.save(ctx, api, replaces, text, yes)
+	return c.save(ctx, api, replaces, text)
 }
 
 func newDeleteEntry() *cobra.Command {
@@ -136,5 +136,5 @@ func newDeleteEntry() *cobra.Command {
 			return api.call(ctx, http.MethodDelete, route+"/"+url.PathEscape(name), nil, nil, nil)
 		})
 	cmd.Example = "  linnet config delete bridges/cloud"
-	return cmd
+	return asking(cmd)
 }

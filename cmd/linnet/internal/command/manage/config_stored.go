@@ -150,7 +150,7 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 			"The exit code is 3 if a difference remains.", f, 0, math.MaxInt,
 		func(ctx context.Context, api *apiClient, ids []string) error {
 			if toFiles {
-				return api.resetToFiles(ctx, std, f.json, yes)
+				return api.resetToFiles(ctx, std, f.json)
 			}
 			var done apitypes.ResetResult
 			if overridden {
@@ -159,7 +159,7 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 				}
 				return showReset(std, f.json, done)
 			}
-			if err := api.callAsking(ctx, std, yes, http.MethodPost, "/config/changes/reset", map[string]any{"ids": append([]string{}, ids...), "all": all}, &done); err != nil {
+			if err := api.callAsking(ctx, http.MethodPost, "/config/changes/reset", map[string]any{"ids": append([]string{}, ids...), "all": all}, &done); err != nil {
 				return err
 			}
 			err := showReset(std, f.json, done)

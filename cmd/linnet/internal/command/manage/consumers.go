@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -51,24 +50,6 @@ func newConsumers(std cli.Streams) *cobra.Command {
 func wholeSeconds(seconds float64) string { return (time.Duration(seconds) * time.Second).String() }
 
 func consumerPath(name string) string { return "/consumers/" + url.PathEscape(name) }
-
-// confirmDeclaration asks before adding a group that cannot order its backlog. A script only gets the warning.
-func (c entryCommands) confirmDeclaration(ctx context.Context, api *apiClient, text string) error {
-	if _, interactive := c.std.Terminal(); !interactive {
-		return nil
-	}
-	var tested apitypes.ConfigEntryTest
-	if err := api.call(ctx, http.MethodPost, c.route()+"/test", nil, map[string]any{"text": text, "validate_only": true}, &tested); err != nil {
-		return err
-	}
-	if !slices.Contains(tested.Warnings, apitypes.UnorderedBacklogWarning) {
-		return nil
-	}
-	if !c.std.Confirm(apitypes.UnorderedBacklogWarning + " Declare it anyway?") {
-		return errors.New("the consumer group was not added")
-	}
-	return nil
-}
 
 func newConsumerStatus(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
@@ -132,7 +113,6 @@ func describeConsumerGroup(g *apitypes.ConsumerGroup) string {
 }
 
 func newPurgeConsumer(std cli.Streams) *cobra.Command {
-	yes := false
 	cmd := apiCommand("purge NAME", "Discard the queued messages of a consumer group",
 		"Discard all messages that the workers of a consumer group have not acknowledged.\nThe command asks for confirmation.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
@@ -140,22 +120,17 @@ func newPurgeConsumer(std cli.Streams) *cobra.Command {
 			if err := api.call(ctx, http.MethodGet, consumerPath(args[0]), nil, nil, &g); err != nil {
 				return err
 			}
-			if !yes {
-				if err := confirm(std, fmt.Sprintf("Discard %s of %q?", plural(g.Messages, "message"), g.Name)); err != nil {
-					return err
-				}
-			}
+			api.insistOn(apitypes.SessionDeleted)
 			if err := api.call(ctx, http.MethodDelete, clientPath(g.Session), nil, nil, nil); err != nil {
 				return err
 			}
 			return std.Print(plural(g.Messages, "message") + " discarded\n")
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
+	return asking(cmd)
 }
 
 func newDeleteConsumer(entries entryCommands) *cobra.Command {
-	std, yes := entries.std, false
+	std := entries.std
 	cmd := apiCommand("delete NAME", "Delete a consumer group",
 		"Make a consumer group an ordinary shared subscription again. If it has queued or\n"+
 			"dead-lettered messages, the command asks for confirmation. They stay in the store.", &apiFlags{}, 1, 1,
@@ -163,16 +138,10 @@ func newDeleteConsumer(entries entryCommands) *cobra.Command {
 			var g apitypes.ConsumerGroup
 			_ = api.call(ctx, http.MethodGet, consumerPath(args[0]), nil, nil, &g) // an inactive group can be deleted too
 			if g.Messages > 0 {
-				cli.Eprintf(std.Err, "The queue has %s. They are delivered only if you declare the group again. To discard them afterward, run: linnet sessions delete '%s'\n",
-					plural(g.Messages, "message"), printable(g.Session))
+				cli.Eprintf(std.Err, "To discard the queue afterward, run: linnet sessions delete '%s'\n", printable(g.Session))
 			}
-			if !yes && (entries.reportDeadLetters(ctx, api, "consumers:"+args[0]) || g.Messages > 0) {
-				if err := confirm(std, "Delete it anyway?"); err != nil {
-					return err
-				}
-			}
+			api.insistOn(apitypes.QueueStranded, apitypes.DeadLettersStranded)
 			return entries.deleteNamed(ctx, api, args[0])
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
+	return asking(cmd)
 }

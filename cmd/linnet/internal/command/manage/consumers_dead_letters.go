@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -37,7 +36,6 @@ func newDeadLetters(std cli.Streams) *cobra.Command {
 }
 
 func newSkipFailing(std cli.Streams) *cobra.Command {
-	yes := false
 	cmd := apiCommand("skip NAME", "Dead-letter the message that workers keep failing at",
 		"A group dead-letters a failing message only while other messages succeed. If\n"+
 			"there are no others, use this command to dead-letter the message with the most\n"+
@@ -51,16 +49,12 @@ func newSkipFailing(std cli.Streams) *cobra.Command {
 			if m == nil {
 				return fmt.Errorf("consumer group %s has no message that has come back twice", printable(g.Name))
 			}
-			confirmed := yes || std.Confirm(fmt.Sprintf("Dead-letter the message on %q from %q, after %d attempts?", m.Topic, m.ClientID, m.Attempts))
-			if !confirmed {
-				return errors.New("nothing was skipped; use --yes to skip without confirmation")
-			}
+			api.insistOn(apitypes.MessageSkipped)
 			query := url.Values{"id": {strconv.FormatUint(m.ID, 10)}}
 			if err := api.call(ctx, http.MethodPost, consumerPath(g.Name)+"/skip", query, nil, nil); err != nil {
 				return err
 			}
 			return std.Print(fmt.Sprintf("the message on %q is dead-lettered as soon as no worker has it\n", m.Topic))
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
+	return asking(cmd)
 }

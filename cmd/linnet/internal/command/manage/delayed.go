@@ -2,8 +2,6 @@ package manage
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -12,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // delayedEntry is a delayed message as the API shows it.
@@ -54,7 +53,7 @@ func newDelayed(std cli.Streams) *cobra.Command {
 }
 
 func newDeleteDelayed(std cli.Streams) *cobra.Command {
-	filter, from, yes := "", &publisherFlags{}, false
+	filter, from := "", &publisherFlags{}
 	cmd := apiCommand("delete ID | [--filter FILTER] [--client ID] [--username NAME]", "Delete delayed messages by ID, topic or publisher",
 		"Delete a delayed message by its ID, or all messages that match the given flags.\n"+
 			"With flags, the command asks for confirmation.", &apiFlags{}, 0, 1,
@@ -68,27 +67,12 @@ func newDeleteDelayed(std cli.Streams) *cobra.Command {
 				}
 				return api.call(ctx, http.MethodDelete, "/delayed/"+args[0], nil, nil, nil)
 			}
-			if !yes {
-				if err := confirm(std, "Delete all delayed messages"+from.describe(filter)+"?"); err != nil {
-					return err
-				}
-			}
+			api.insistOn(apitypes.DelayedDeleted)
 			q := from.query(url.Values{})
 			set(q, "filter", filter)
-			deleted, err := api.deleteAll(ctx, "/delayed", q)
-			return errors.Join(err, std.Print(plural(deleted, "delayed message")+" deleted\n"))
+			return api.deleteAndReport(ctx, std, "/delayed", q, "delayed message")
 		})
 	cmd.Flags().StringVar(&filter, "filter", "", "delete all messages whose destination topic matches this `filter`")
 	from.add(cmd)
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
-}
-
-func (f *publisherFlags) describe(filter string) (text string) {
-	for _, part := range [][2]string{{" from client %q", f.client}, {" from user %q", f.username}, {" matching %q", filter}} {
-		if part[1] != "" {
-			text += fmt.Sprintf(part[0], part[1])
-		}
-	}
-	return text
+	return asking(cmd)
 }

@@ -33,3 +33,12 @@ func (c *apiClient) deleteAll(ctx context.Context, path string, query url.Values
 		query.Set("cursor", page.Next)
 	}
 }
+
+// deleteAndReport is deleteAll, and prints the number of deleted things.
+func (c *apiClient) deleteAndReport(ctx context.Context, std cli.Streams, path string, query url.Values, noun string) error {
+	deleted, err := c.deleteAll(ctx, path, query)
+	if err != nil && deleted == 0 {
+		return err
+	}
+	return errors.Join(err, std.Print(plural(deleted, noun)+" deleted\n"))
+}

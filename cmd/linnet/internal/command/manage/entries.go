@@ -7,7 +7,6 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -76,7 +75,7 @@ func (c entryCommands) add() *cobra.Command { return c.edit("add", "Add a "+c.li
 func (c entryCommands) set() *cobra.Command { return c.edit("set", "Change a "+c.list.Noun()) }
 
 func (c entryCommands) edit(verb, short string) *cobra.Command {
-	f, list, yes := &apiFlags{}, string(c.list), false
+	f, list := &apiFlags{}, string(c.list)
 	addsBridge, discardQueue := verb == "add" && list == "bridges", false
 	cmd := apiCommand(verb+" NAME KEY=VALUE...", short, short+". This takes effect immediately, and is saved.\n\n"+
 		"\"linnet config doc "+list+"\" lists the keys. Separate the items of a list with\n"+
@@ -97,15 +96,13 @@ func (c entryCommands) edit(verb, short string) *cobra.Command {
 					return err
 				}
 			}
-			saved, err := c.save(ctx, api, replaces, text, yes)
+			saved, err := c.save(ctx, api, replaces, text)
 			if err != nil {
 				return err
 			}
 			return showSaved(c.std, api, f.json, list, &saved)
 		})
-	if verb == "set" && c.hasRetention() {
-		cmd.Flags().BoolVarP(&yes, "yes", "y", false, lowerRetentionUsage)
-	}
+	asking(cmd)
 	if addsBridge {
 		cmd.Flags().BoolVar(&discardQueue, "discard-queue", false, "discard the messages that a deleted bridge with this name has left")
 	}
@@ -153,24 +150,16 @@ func (c entryCommands) editedText(ctx context.Context, api *apiClient, isNew boo
 	return text, nil
 }
 
-const lowerRetentionUsage = "do not ask before a change that removes messages, such as a lower retention limit"
-
-// save replaces an entry, or adds one if replaces is empty. Unless yes is set, it asks before deleting messages.
-func (c entryCommands) save(ctx context.Context, api *apiClient, replaces, text string, yes bool) (saved apitypes.ConfigEntry, err error) {
+// save replaces an entry, or adds one if replaces is empty.
+func (c entryCommands) save(ctx context.Context, api *apiClient, replaces, text string) (saved apitypes.ConfigEntry, err error) {
 	body := map[string]string{"text": text}
-	if replaces == "" && c.list == config.ConsumerList && !yes {
-		if err := c.confirmDeclaration(ctx, api, text); err != nil {
-			return saved, err
-		}
-	}
+	api.asker.alwaysShows = !api.asker.yes
 	if replaces == "" {
 		err = api.call(ctx, http.MethodPost, c.route(), nil, body, &saved)
 		return saved, err
 	}
-	if c.hasRetention() && !yes {
-		if err := c.confirmRetention(ctx, api, replaces, text); err != nil {
-			return saved, err
-		}
+	if c.list == config.HistoryList || c.list == config.ConsumerList {
+		api.insistOn(apitypes.HistoryTrimmed, apitypes.QueueTrimmed)
 	}
 	if err := api.call(ctx, http.MethodPatch, c.path(replaces), nil, body, &saved); err != nil {
 		return saved, err
@@ -182,58 +171,19 @@ func (c entryCommands) save(ctx context.Context, api *apiClient, replaces, text 
 	return saved, nil
 }
 
-// hasRetention reports whether lowering a limit of an entry deletes messages.
-func (c entryCommands) hasRetention() bool {
-	return c.list == config.HistoryList || c.list == config.ConsumerList
-}
-
-// confirmRetention asks for confirmation if text lowers a retention limit.
-func (c entryCommands) confirmRetention(ctx context.Context, api *apiClient, name, text string) error {
-	var tested apitypes.ConfigEntryTest
-	err := api.call(ctx, http.MethodPost, c.route()+"/test", nil, map[string]any{"text": text, "replaces": name, "validate_only": true}, &tested)
-	if err != nil || !slices.Contains(tested.Warnings, apitypes.LowerRetentionWarning) {
-		return err
-	}
-	if err := confirm(c.std, apitypes.LowerRetentionWarning+" Save anyway?"); err != nil {
-		return fmt.Errorf("the %s was not changed: %w", c.list.Noun(), err)
-	}
-	return nil
-}
-
 // remove deletes a rule or a bridge. queuePrefix precedes its name in the name of its dead-letter queue.
 func (c entryCommands) remove(queuePrefix string) *cobra.Command {
-	yes := false
 	cmd := apiCommand("delete NAME", "Delete a "+c.list.Noun(),
-		"Delete a "+c.list.Noun()+". If it has dead-lettered messages, the command asks for\nconfirmation.", &apiFlags{}, 1, 1,
+		"Delete a "+c.list.Noun()+". If it has dead-lettered messages, the command asks for\nconfirmation even in a script.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			if !yes && c.reportDeadLetters(ctx, api, queuePrefix+args[0]) {
-				if err := confirm(c.std, "Delete it anyway?"); err != nil {
-					return err
-				}
-			}
+			api.insistOn(apitypes.DeadLettersStranded)
 			if err := c.deleteNamed(ctx, api, args[0]); err != nil {
 				return err
 			}
 			api.warnAboutQueues(ctx, queuePrefix+args[0])
 			return nil
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
-}
-
-// reportDeadLetters names the queues of an entry that have dead letters, including those of a rule's targets.
-func (c entryCommands) reportDeadLetters(ctx context.Context, api *apiClient, queue string) (found bool) {
-	var counts struct{ Bridges []apitypes.RefusedCount }
-	if api.call(ctx, http.MethodGet, "/refused", nil, nil, &counts) != nil {
-		return false // deleting the entry loses none of them
-	}
-	for _, q := range counts.Bridges {
-		if q.Messages > 0 && !q.Removed && (q.Name == queue || c.list == config.RuleList && strings.HasPrefix(q.Name, queue+":")) {
-			cli.Eprintf(c.std.Err, "%s has dead-lettered messages, which would stay in the store; see \"linnet bridges refused\".\n", printable(q.Name))
-			found = true
-		}
-	}
-	return found
+	return asking(cmd)
 }
 
 func (c entryCommands) deleteNamed(ctx context.Context, api *apiClient, name string) error {

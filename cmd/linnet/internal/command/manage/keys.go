@@ -73,8 +73,8 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 }
 
 func newRevokeKey() *cobra.Command {
-	return apiCommand("revoke ID", "Revoke an API key immediately", "", &apiFlags{}, 1, 1,
+	return asking(apiCommand("revoke ID", "Revoke an API key immediately", "", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			return api.call(ctx, http.MethodDelete, "/keys/"+url.PathEscape(args[0]), nil, nil, nil)
-		})
+		}))
 }

@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -75,7 +74,7 @@ const listenerKeysHelp = "\"linnet config doc listeners\" lists the keys. Separa
 	"certificate, a terminal is asked too, and a script gets a warning."
 
 func newEditListener(std cli.Streams, isNew bool) *cobra.Command {
-	f, yes, files := &apiFlags{}, false, map[string]*string{"tls.cert_pem": new(string), "tls.key_pem": new(string)}
+	f, files := &apiFlags{}, map[string]*string{"tls.cert_pem": new(string), "tls.key_pem": new(string)}
 	use, short, long := "set NAME KEY=VALUE...", "Change a listener", "Change a listener. This takes effect immediately, and is saved.\n\n"
 	if isNew {
 		use, short = "add NAME KEY=VALUE...", "Add a listener"
@@ -94,7 +93,7 @@ func newEditListener(std cli.Streams, isNew bool) *cobra.Command {
 			method, path, in["id"], verb = http.MethodPost, listenersPath, args[0], "added"
 		}
 		var l apitypes.ConfigListener
-		if err := api.callAsking(ctx, std, yes, method, path, in, &l); err != nil {
+		if err := api.callAsking(ctx, method, path, in, &l); err != nil {
 			return err
 		}
 		if f.json {
@@ -105,7 +104,7 @@ func newEditListener(std cli.Streams, isNew bool) *cobra.Command {
 	})
 	cmd.Flags().StringVar(files["tls.cert_pem"], "cert", "", "send this PEM `file` as the listener's certificate, with its intermediate certificates")
 	cmd.Flags().StringVar(files["tls.key_pem"], "key", "", "send this PEM `file` as the certificate's private key")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, disconnectUsage)
+	asking(cmd)
 	if cmd.Example = "  linnet listeners set secure tls.verify_client=required\n  linnet listeners set secure --cert renewed.pem --key renewed.key"; isNew {
 		cmd.Example = "  linnet listeners add secure protocol=tls address=:8883\n" +
 			"  linnet listeners add public protocol=tls tls.acme.domains=mqtt.example.com\n" +
@@ -198,46 +197,13 @@ func anonymousNextSteps(ctx context.Context, api *apiClient, l *apitypes.ConfigL
 }
 
 func newDeleteListener(std cli.Streams) *cobra.Command {
-	yes := false
 	cmd := apiCommand("delete NAME", "Delete a listener", "Delete a listener. If it has clients, the command asks first.", &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			if err := api.callAsking(ctx, std, yes, http.MethodDelete, listenerPath(args[0]), nil, nil); err != nil {
+			if err := api.callAsking(ctx, http.MethodDelete, listenerPath(args[0]), nil, nil); err != nil {
 				return err
 			}
 			cli.Eprintf(std.Err, "deleted listeners/%s\n", printable(args[0]))
 			return nil
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, disconnectUsage)
-	return cmd
-}
-
-const disconnectUsage = "do not ask before disconnecting clients or locking them out"
-
-// callAsking is like call. If the change would disconnect clients, it says how many and asks, unless yes is set.
-func (c *apiClient) callAsking(ctx context.Context, std cli.Streams, yes bool, method, path string, in, out any) error {
-	return c.withConfirmation(std, yes, func(confirmed bool) error {
-		if confirmed {
-			return c.call(ctx, method, path, url.Values{"disconnect": {"true"}}, in, out)
-		}
-		return c.call(ctx, method, path, nil, in, out)
-	})
-}
-
-// withConfirmation sends a request, and repeats it if the broker has a question and the answer is yes. Only a terminal is asked
-// about lockouts; a script gets a warning.
-func (c *apiClient) withConfirmation(std cli.Streams, yes bool, request func(confirmed bool) error) error {
-	if yes {
-		return request(true)
-	}
-	_, c.confirms = std.Terminal()
-	err := request(false)
-	c.confirms = false
-	e, ok := errors.AsType[*apiError](err)
-	if !ok || e.status != http.StatusPreconditionRequired {
-		return err
-	}
-	if !std.Confirm("linnet: " + printableText(e.detail) + ". Continue?") {
-		return errors.New("nothing was changed; use --yes to continue without confirmation")
-	}
-	return request(true)
+	return asking(cmd)
 }

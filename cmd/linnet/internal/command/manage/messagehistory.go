@@ -103,7 +103,7 @@ func (c *lineCounter) Write(b []byte) (int, error) {
 }
 
 func newDeleteHistory(entries entryCommands) *cobra.Command {
-	std, yes, byName := entries.std, false, false
+	std, byName := entries.std, false
 	cmd := apiCommand("delete TOPIC|FILTER", "Delete the history of a topic, or of all topics that match a filter",
 		"Delete the messages on these topics from all histories. The command asks for\n"+
 			"confirmation. Retained messages are not affected; see \"linnet retained delete\".", &apiFlags{}, 1, 1,
@@ -114,11 +114,7 @@ func newDeleteHistory(entries entryCommands) *cobra.Command {
 			if _, err := entries.text(ctx, api, args[0]); err == nil {
 				cli.Eprintf(std.Err, "linnet: %q is read as a topic; to delete the history with this name, add --name\n", args[0])
 			}
-			if !yes {
-				if err := confirm(std, fmt.Sprintf("Delete the message history of all topics matching %q?", args[0])); err != nil {
-					return err
-				}
-			}
+			api.insistOn(apitypes.HistoryDeleted)
 			var done apitypes.DeletedHistory
 			if err := api.call(ctx, http.MethodDelete, "/history", filterQuery(args), nil, &done); err != nil {
 				return err
@@ -126,6 +122,5 @@ func newDeleteHistory(entries entryCommands) *cobra.Command {
 			return std.Print(plural(done.Deleted, "message") + " deleted\n")
 		})
 	cmd.Flags().BoolVar(&byName, "name", false, "the argument is the name of a history; remove it from the configuration")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
+	return asking(cmd)
 }

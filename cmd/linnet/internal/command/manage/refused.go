@@ -109,15 +109,12 @@ func newResendRefused(std cli.Streams) *cobra.Command {
 }
 
 func newDeleteRefused(std cli.Streams) *cobra.Command {
-	yes := false
 	cmd := apiCommand("delete NAME [ID...]", "Delete dead-lettered messages",
 		"Delete the dead-lettered messages with the given IDs. Without an ID, delete all\n"+
 			"of them after asking for confirmation.", &apiFlags{}, 1, 1001,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			if len(args) == 1 && !yes {
-				if err := confirm(std, fmt.Sprintf("Delete all dead-lettered messages of %q?", args[0])); err != nil {
-					return err
-				}
+			if len(args) == 1 {
+				api.insistOn(apitypes.DeadLettersDeleted)
 			}
 			n, err := api.changeRefused(ctx, http.MethodDelete, bridgePath(args[0], "refused"), args[1:])
 			if err != nil {
@@ -125,8 +122,7 @@ func newDeleteRefused(std cli.Streams) *cobra.Command {
 			}
 			return std.Print(fmt.Sprintf("deleted: %d\n", n))
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
+	return asking(cmd)
 }
 
 // changeRefused sends a request about refused messages, and returns how many it has dealt with.

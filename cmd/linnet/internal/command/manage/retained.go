@@ -3,8 +3,6 @@ package manage
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -88,7 +86,6 @@ func newSetRetained() *cobra.Command {
 }
 
 func newDeleteRetained(std cli.Streams) *cobra.Command {
-	yes := false
 	cmd := apiCommand("delete TOPIC|FILTER", "Delete the retained message of a topic, or of all topics that match a filter",
 		"Delete the retained message of a topic. With a filter, such as 'home/+/state',\n"+
 			"the command asks for confirmation.", &apiFlags{}, 1, 1,
@@ -99,16 +96,10 @@ func newDeleteRetained(std cli.Streams) *cobra.Command {
 			if err := topics.ValidFilter(args[0]); err != nil {
 				return cli.Usagef("%q: %w", args[0], err)
 			}
-			if !yes {
-				if err := confirm(std, fmt.Sprintf("Delete all retained messages matching %q?", args[0])); err != nil {
-					return err
-				}
-			}
-			deleted, err := api.deleteAll(ctx, "/retained", filterQuery(args))
-			return errors.Join(err, std.Print(plural(deleted, "retained message")+" deleted\n"))
+			api.insistOn(apitypes.RetainedDeleted)
+			return api.deleteAndReport(ctx, std, "/retained", filterQuery(args), "retained message")
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
+	return asking(cmd)
 }
 
 func newExport(std cli.Streams) *cobra.Command {

@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // tenantQuotas lists the quotas by their names in the API. Those with "bytes" in the name are sizes.
@@ -194,29 +195,24 @@ func newSetTenant(std cli.Streams) *cobra.Command {
 
 func newSuspendTenant(std cli.Streams, verb, short string, suspended bool) *cobra.Command {
 	f := &apiFlags{}
-	return tenantCommand(verb, short, "", f, func(ctx context.Context, api *apiClient, name string) error {
+	return asking(tenantCommand(verb, short, "", f, func(ctx context.Context, api *apiClient, name string) error {
 		var e tenantEntry
 		if err := api.call(ctx, http.MethodPatch, "/tenants/"+name, nil, map[string]bool{"suspended": suspended}, &e); err != nil || f.json {
 			return err
 		}
 		return std.Print(fmt.Sprintf("tenant %s is %s\n", name, printable(e.State)))
-	})
+	}))
 }
 
 func newDeleteTenant(std cli.Streams) *cobra.Command {
-	f, yes := &apiFlags{}, false
+	f := &apiFlags{}
 	cmd := tenantCommand("delete", "Delete a tenant and its data", "Permanently delete a tenant with its sessions, messages, users and API keys.", f,
 		func(ctx context.Context, api *apiClient, name string) error {
-			if !yes {
-				if err := confirm(std, "Permanently delete tenant "+name+" with its sessions, messages, users and API keys?"); err != nil {
-					return err
-				}
-			}
+			api.insistOn(apitypes.TenantDeleted)
 			if err := api.call(ctx, http.MethodDelete, "/tenants/"+name, nil, nil, nil); err != nil || f.json {
 				return err
 			}
 			return std.Print("tenant " + name + " deleted\n")
 		})
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	return cmd
+	return asking(cmd)
 }

@@ -29,5 +29,5 @@ func (c objectCommands) remove() *cobra.Command {
 			"If the broker has no user database, the user is deleted from access.password_file.\n" +
 			"To remove a device with its user, session and list entry, use \"linnet clients retire\"."
 	}
-	return cmd
+	return asking(cmd)
 }

@@ -174,6 +174,7 @@ func (c objectCommands) add() *cobra.Command {
 			"that first user can use all topics.\n\n" + promptHelp
 		password.define(cmd)
 		cmd.Flags().BoolVar(&password.none, "no-password", false, "set no password; a certificate or another backend authenticates the user")
+		asking(cmd)
 	}
 	return cmd
 }
@@ -190,7 +191,9 @@ func (c objectCommands) set() *cobra.Command {
 			}
 			return c.editAndPrint(ctx, api, args[0], f.json, f.apply)
 		})
-	f.define(cmd, c.kind, false)
+	if f.define(cmd, c.kind, false); c.kind == userdb.KindUser {
+		asking(cmd)
+	}
 	return cmd
 }
 
@@ -203,7 +206,7 @@ func (c objectCommands) editAndPrint(ctx context.Context, api *apiClient, name s
 
 func (c objectCommands) setDisabled(verb, short string, disabled bool) *cobra.Command {
 	f := &apiFlags{}
-	return c.command(verb+" NAME", short, "", f, func(ctx context.Context, api *apiClient, args []string) error {
+	return asking(c.command(verb+" NAME", short, "", f, func(ctx context.Context, api *apiClient, args []string) error {
 		if err := editResource(ctx, api, c.path(args[0]), func(o *databaseObject) error {
 			if o.Disabled = false; disabled {
 				o.Disable()
@@ -213,5 +216,5 @@ func (c objectCommands) setDisabled(verb, short string, disabled bool) *cobra.Co
 			return err
 		}
 		return c.report(f, args[0], verb+"d")
-	})
+	}))
 }

@@ -56,7 +56,7 @@ func newImportUsers(std cli.Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&im.moveUsers, "move-users", false, "allow the file to take users out of their tenant")
 	cmd.Flags().StringVar(&im.loginMethod, "login-method", "", "set this login `method` for all users in the file: password, certificate or any")
 	cmd.Flags().BoolVar(&im.replaceCommon, "replace-common-rules", false, "for acl and emqx, allow removing the common and anonymous rules of an earlier import")
-	return cmd
+	return asking(cmd)
 }
 
 var formatsByExtension = map[string]string{".csv": "csv", ".tsv": "csv", ".gz": "emqx", ".jsonl": "jsonl", ".ndjson": "jsonl", ".json": "jsonl"}
@@ -77,11 +77,18 @@ func (im *userImport) run(ctx context.Context, api *apiClient, files []string) e
 	if err := api.call(ctx, http.MethodGet, databaseSettingsPath, nil, nil, &settings); err != nil {
 		return err
 	}
+	if info, err := os.Stat(files[0]); err != nil || !info.Mode().IsRegular() { // a pipe cannot be read twice
+		return im.send(ctx, api, files, &settings)
+	}
+	return api.confirmed(ctx, func() error { return im.send(ctx, api, files, &settings) })
+}
+
+func (im *userImport) send(ctx context.Context, api *apiClient, files []string, settings *userdb.Settings) error {
 	progress := im.std.StartProgress("importing")
 	defer progress.Stop()
 	switch {
 	case im.format != "jsonl" && im.format != "csv":
-		return im.convert(ctx, api, progress, files, &settings)
+		return im.convert(ctx, api, progress, files, settings)
 	case files[0] == "-":
 		return im.upload(ctx, api, progress, im.std.In)
 	}

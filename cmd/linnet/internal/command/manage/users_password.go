@@ -85,5 +85,5 @@ func (c objectCommands) passwd() *cobra.Command {
 	password.define(cmd)
 	cmdline.DurationVar(cmd.Flags(), &keepOld, "keep-old", 0, "how long the old password stays valid, such as 7d; at most 90d")
 	cmd.Flags().BoolVar(&endOld, "end-old", false, "revoke a password that --keep-old has kept, and leave the current one")
-	return cmd
+	return asking(cmd)
 }

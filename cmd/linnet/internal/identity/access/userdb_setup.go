@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -82,6 +83,10 @@ func (s *DatabaseSetup) addFirstUser(ctx context.Context, u *userdb.User) (warni
 		warnings = append(warnings, fmt.Sprintf("the database still had users from earlier use (%d), who can log in again; see linnet users", n))
 	}
 	if _, err := db.WithUnsaved(ctx, func(tx *userdb.Tx) error { return tx.Put(new(*u)) }); err != nil {
+		return nil, err
+	}
+	connected := rest.Disconnections(s.Access.server, func(*mqtt.Client) bool { return true }).Count // all are anonymous
+	if err := rest.Confirm(ctx, apitypes.AnonymousLockedOut.Counting(connected, "")); err != nil {
 		return nil, err
 	}
 	if err := s.change(map[string]string{databaseSetting: "true"}); err != nil {

@@ -42,8 +42,8 @@ func (s *Service) Manage(o *rest.Options) {
 		issue.DefaultStatus = http.StatusCreated
 		huma.Register(h.API, describe("listCertificates", http.MethodGet, "", "List the device certificates that are not revoked"), a.listCertificates)
 		huma.Register(h.API, issue, a.issueCertificate)
-		huma.Register(h.API, describe("revokeCertificates", http.MethodDelete, "", "Revoke device certificates, and disconnect their clients",
-			http.StatusNotFound, http.StatusPreconditionRequired), a.revokeCertificates)
+		huma.Register(h.API, h.Asking(describe("revokeCertificates", http.MethodDelete, "", "Revoke device certificates, and disconnect their clients",
+			http.StatusNotFound)), a.revokeCertificates)
 		huma.Register(h.API, describe("listRefusedCertificates", http.MethodGet, "/refused", "List the devices that are refused because of their certificates"), a.listRefused)
 		huma.Register(h.API, describe("readmitCertificate", http.MethodPost, "/readmit", "Make an unexpired device certificate valid again",
 			http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusUnsupportedMediaType), a.readmitCertificate)
@@ -65,8 +65,8 @@ func (a *api) problem(err error) error {
 		return nil
 	case errors.Is(err, errConfined), errors.Is(err, errNotADevice):
 		return huma.Error403Forbidden(err.Error())
-	case errors.As(err, new(inUseError)):
-		return huma.NewError(http.StatusPreconditionRequired, err.Error())
+	case errors.As(err, new(*rest.Unconfirmed)):
+		return err
 	case errors.Is(err, errNoCertificate), errors.Is(err, errUnknownSerial), errors.Is(err, authority.ErrNoCA), errors.Is(err, userdb.ErrNotFound):
 		return huma.Error404NotFound(err.Error())
 	case errors.Is(err, errNoDatabase), errors.Is(err, authority.ErrUnavailable):
@@ -131,7 +131,6 @@ func (a *api) forgetLostCAs(context.Context, *struct{}) (*struct{}, error) {
 }
 
 type revokeInput struct {
-	apitypes.Interactive
 	Username string `query:"username" doc:"Revoke the certificates of this user."`
 	Serial   string `query:"serial" maxLength:"100" doc:"Revoke only the certificate with this hexadecimal serial number."`
 }

@@ -3,13 +3,13 @@ package brokerca
 import (
 	"crypto/tls"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strconv"
@@ -24,6 +24,7 @@ import (
 	"github.com/linnetmq/linnet/internal/pemfile"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -306,9 +307,11 @@ func TestRenewalIsVisible(t *testing.T) {
 		old := s.issue("pump2", 10)
 		renewed = s.issue("pump2", 0)
 		s.admits(old)
-		asking := &revokeInput{Confirm: apitypes.ConfirmLockouts, Serial: old.Serial}
-		if _, _, err := s.service.revoke(s.t.Context(), caller{}, asking); !errors.As(err, new(inUseError)) || !s.admits(old) {
-			t.Errorf("revoking the certificate in use: %v", err)
+		asking, w := httptest.NewRequest(http.MethodDelete, "/api/v1/certificates?serial="+old.Serial, nil), httptest.NewRecorder()
+		asking.SetBasicAuth(rest.AdminUser, secret)
+		asking.Header.Set(apitypes.ConfirmHeader, apitypes.ConfirmLockouts)
+		if s.api.ServeHTTP(w, asking); w.Code != http.StatusPreconditionRequired || !s.admits(old) {
+			t.Errorf("revoking the certificate in use: %d %s", w.Code, w.Body)
 		}
 	})
 	s.now = s.now.Add(year)

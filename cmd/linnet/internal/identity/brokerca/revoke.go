@@ -8,13 +8,9 @@ import (
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
+	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
-
-// inUseError means that nothing was revoked, because the certificate is the one that the device uses.
-type inUseError string
-
-func (e inUseError) Error() string { return string(e) }
 
 // revoke revokes the certificates of a user, or one with a serial number, and disconnects the clients that have used them. That
 // includes refused certificates of which the broker has no other record.
@@ -37,7 +33,7 @@ func (s *Service) revoke(ctx context.Context, by caller, in *revokeInput) (revok
 			return nil, nil, err
 		}
 	}
-	if revoked, warnings, err = s.unlist(ctx, db, by, username, matches, in.ConfirmsLockouts()); err != nil {
+	if revoked, warnings, err = s.unlist(ctx, db, by, username, matches); err != nil {
 		return nil, nil, err
 	}
 	unknown, err := s.revokeUnknown(ctx, db, by, username, matches)
@@ -66,8 +62,8 @@ func ownerOf(ctx context.Context, db *userdb.DB, by caller, matches func(userdb.
 }
 
 // unlist removes certificates from a user's record. If that leaves only others than the one in use, as after a failed renewal,
-// it warns, or fails if asks is set.
-func (s *Service) unlist(ctx context.Context, db *userdb.DB, by caller, username string, matches func(userdb.Certificate) bool, asks bool,
+// it warns, or asks a caller that wants that.
+func (s *Service) unlist(ctx context.Context, db *userdb.DB, by caller, username string, matches func(userdb.Certificate) bool,
 ) (removed []apitypes.DeviceCertificate, warnings []string, err error) {
 	last := s.logins.lastUse(username)
 	err = db.Update(ctx, func(tx *userdb.Tx) error {
@@ -76,6 +72,7 @@ func (s *Service) unlist(ctx context.Context, db *userdb.DB, by caller, username
 			return err
 		}
 		remaining := slices.DeleteFunc(slices.Clone(u.Certificates), matches)
+		var effects []apitypes.Effect
 		for _, c := range u.Certificates {
 			if !matches(c) {
 				continue
@@ -85,10 +82,16 @@ func (s *Service) unlist(ctx context.Context, db *userdb.DB, by caller, username
 				continue
 			}
 			text := fmt.Sprintf("%q last logged in with this certificate, so revoking it locks the device out until it has switched to another", username)
-			if asks {
-				return inUseError(text)
-			}
+			effects = append(effects, apitypes.ClientsLockedOut.Of(text))
 			warnings = append(warnings, text+"; to undo this, run linnet certs add NAME --serial "+c.Serial)
+		}
+		if rest.Asks(ctx) {
+			effects = append(effects, apitypes.CertificatesRevoked.Counting(int64(len(removed)), username))
+		}
+		if rest.AsksAboutLockouts(ctx) {
+			if err := rest.RequireConfirmation(ctx, effects...); err != nil {
+				return err
+			}
 		}
 		return tx.SetCertificates(username, remaining)
 	})

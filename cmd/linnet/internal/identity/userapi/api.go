@@ -49,7 +49,7 @@ func (a API) Register(host rest.Host) {
 	r.groups().register(r)
 	r.roles().register(r)
 	huma.Register(r.API, r.operation("getDatabaseSettings", http.MethodGet, "/settings", "Get the settings"), r.getSettings)
-	huma.Register(r.API, r.operation("putDatabaseSettings", http.MethodPut, "/settings", "Replace the settings"), r.putSettings)
+	huma.Register(r.API, r.Asking(r.operation("putDatabaseSettings", http.MethodPut, "/settings", "Replace the settings")), r.putSettings)
 	huma.Register(r.API, r.operation("testDatabaseAccess", http.MethodPost, "/test", "Test a request, optionally with unsaved changes"), r.test)
 	r.registerImport()
 	r.registerExport()
@@ -118,6 +118,9 @@ func (r *routes) putSettings(ctx context.Context, in *settingsInput) (*struct{},
 		s, err := tx.Settings()
 		if err == nil {
 			err = r.checkVersion(in.IfMatch, s.Version)
+		}
+		if group := in.Body.AnonymousGroup; err == nil && group != "" && group != s.AnonymousGroup {
+			err = rest.Confirm(ctx, apitypes.AnonymousGroupChange.Of(group))
 		}
 		if err != nil {
 			return err

@@ -19,6 +19,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/internal/passwdfile"
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/rest"
 )
 
 // The media types of imports and exports.
@@ -72,7 +73,7 @@ func (r *routes) registerImport() {
 		"If a line is invalid, the error names it and its field, and nothing is imported."
 	op.RequestBody = &huma.RequestBody{Content: bulkContent()}
 	op.RequestBody.Content[passwdType] = op.RequestBody.Content[csvType]
-	huma.Register(r.API, op, r.importAll)
+	huma.Register(r.API, r.Asking(op), r.importAll)
 	huma.Register(r.API, r.operation("getDatabaseImport", http.MethodGet, "/import", "Get the progress of the running import"),
 		func(context.Context, *struct{}) (*struct{ Body importProgress }, error) {
 			out := new(struct{ Body importProgress })
@@ -91,11 +92,13 @@ func (r *routes) importAll(ctx context.Context, in *importInput) (*struct{ Body 
 		im.tx = tx
 		r.importing.Store(im)
 		defer r.importing.Store(nil)
-		err := im.read(in, kind)
-		if err == nil && in.DryRun {
+		if err := im.read(in, kind); err != nil {
+			return err
+		}
+		if in.DryRun {
 			return errDryRun
 		}
-		return err
+		return rest.Confirm(ctx, im.effects()...)
 	})
 	if err != nil && !errors.Is(err, errDryRun) {
 		_, _ = io.Copy(io.Discard, in) // a client that is still sending would see a reset instead of the response

@@ -47,10 +47,10 @@ func userChanges(old, u *userdb.User) (changes []string) {
 		change  string
 		applies bool
 	}{
-		{"password changed", u.PasswordHash != old.PasswordHash && u.PasswordHash != ""},
-		{"password removed", u.PasswordHash != old.PasswordHash && u.PasswordHash == ""},
-		{"disabled", u.Disabled && !old.Disabled},
-		{"enabled", !u.Disabled && old.Disabled},
+		{passwordChanged, u.PasswordHash != old.PasswordHash && u.PasswordHash != ""},
+		{passwordRemoved, u.PasswordHash != old.PasswordHash && u.PasswordHash == ""},
+		{userDisabled, u.Disabled && !old.Disabled},
+		{userEnabled, !u.Disabled && old.Disabled},
 		{"restrictions changed", !u.Expires.Equal(old.Expires) || u.ReadOnly != old.ReadOnly || u.ClientID != old.ClientID},
 		{"permissions changed", !slices.Equal(u.Rules, old.Rules) || !slices.Equal(u.Roles, old.Roles) || !slices.Equal(u.Groups, old.Groups)},
 		{"tenant changed", u.Tenant != old.Tenant},

@@ -206,9 +206,13 @@ func (c *collection[T, V]) register(r *routes) {
 				return tx.Create(c.merge(o, nil))
 			})
 		})
-	registerNamed(r.API, r.operation("put"+id, http.MethodPut, one, "Add or replace a "+kind),
+	put := r.operation("put"+id, http.MethodPut, one, "Add or replace a "+kind)
+	if c.kind == userdb.KindUser {
+		put = r.Asking(put)
+	}
+	registerNamed(r.API, put,
 		func(ctx context.Context, in *putInput[V]) (*apitypes.Warnings, error) { return c.put(ctx, r, in) })
-	registerNamed(r.API, r.operation("delete"+id, http.MethodDelete, one, "Delete a "+kind),
+	registerNamed(r.API, r.Asking(r.operation("delete"+id, http.MethodDelete, one, "Delete a "+kind)),
 		func(ctx context.Context, in *deleteInput) (*apitypes.Warnings, error) {
 			r.Audit(ctx, nameAttr(in.Name))
 			return r.change(ctx, func(tx *userdb.Tx) error {
@@ -217,6 +221,9 @@ func (c *collection[T, V]) register(r *routes) {
 					return cmp.Or(err, c.notFound(in.Name))
 				}
 				if err := r.confineDeletion(ctx, o); err != nil {
+					return err
+				}
+				if err := r.confirmDeletion(ctx, c.kind, in.Name); err != nil {
 					return err
 				}
 				return tx.Delete(c.kind, in.Name)
@@ -289,6 +296,9 @@ func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) 
 			r.Audit(ctx, slog.String("change", "added"))
 		} else if old, ok := any(previous).(*userdb.User); ok {
 			u, _ := next.(*userdb.User) // it has the type of previous
+			if err := r.confirmUserChange(ctx, old, u); err != nil {
+				return err
+			}
 			r.Audit(ctx, slog.String("change", strings.Join(userChanges(old, u), ", ")))
 		}
 		return tx.Put(next)

@@ -32,7 +32,7 @@ func (s Setup) Register(host rest.Host) {
 	op := r.operation("addFirstDatabaseUser", http.MethodPost, "/first-user", "Enable the user database, and add its first user")
 	op.Description = "Only for a broker without authentication. Anonymous clients lose their access. If the user has no rules field, " +
 		"roles or groups, and there is no ACL file, it gets a rule for the filter #."
-	huma.Register(r.API, op, func(ctx context.Context, in *struct{ Body account }) (*apitypes.Warnings, error) {
+	huma.Register(r.API, r.Asking(op), func(ctx context.Context, in *struct{ Body account }) (*apitypes.Warnings, error) {
 		u, err := r.users().accept(ctx, r, &in.Body)
 		if err != nil {
 			return nil, r.problem(err)
@@ -52,7 +52,7 @@ func (s Setup) Register(host rest.Host) {
 // setupProblem converts an error to a response. Most are due to the broker's configuration, not to the request.
 func (r *routes) setupProblem(err error) error {
 	switch _, invalid := errors.AsType[*userdb.InvalidError](err); {
-	case err == nil, invalid, errors.Is(err, mqtt.ErrStoreFull), errors.Is(err, mqtt.ErrStoreDown), errors.Is(err, mqtt.ErrServerClosed):
+	case err == nil, invalid, errors.As(err, new(*rest.Unconfirmed)), errors.Is(err, mqtt.ErrStoreFull), errors.Is(err, mqtt.ErrStoreDown), errors.Is(err, mqtt.ErrServerClosed):
 		return r.problem(err)
 	case errors.Is(err, rest.ErrNotReplicated):
 		return huma.Error503ServiceUnavailable(err.Error())

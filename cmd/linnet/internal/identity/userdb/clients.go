@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Ref names a user, group or role.
@@ -51,4 +52,15 @@ func reaches(edges []edge, keys map[string][]byte) bool {
 func (db *DB) PauseRechecks() (resume func()) {
 	db.rechecks.paused.RLock()
 	return db.rechecks.paused.RUnlock
+}
+
+// ShutdownEffects describes turning the database off.
+func (db *DB) ShutdownEffects() []apitypes.Effect {
+	var connected int64
+	for cl := range db.server.Clients() {
+		if _, ok := cl.Value(db).(*binding); ok && cl.Username() != "" {
+			connected++
+		}
+	}
+	return []apitypes.Effect{apitypes.UserDatabaseOff.Counting(int64(db.Stats().Users), ""), apitypes.ClientsDisconnected.Counting(connected, "")}
 }

@@ -29,8 +29,8 @@ func (a *api) registerAccounts() {
 	add.DefaultStatus = http.StatusCreated
 	huma.Register(h.API, h.Describe("listAccounts", http.MethodGet, path, "List the dashboard accounts"), a.listAccounts)
 	huma.Register(h.API, add, a.addAccount)
-	huma.Register(h.API, a.change("changeAccount", http.MethodPatch, path+"/{name}", "Change an account's password or scopes"), a.changeAccount)
-	huma.Register(h.API, a.change("removeAccount", http.MethodDelete, path+"/{name}", "Remove an account, end its sessions and revoke its API keys"), a.removeAccount)
+	huma.Register(h.API, h.Asking(a.change("changeAccount", http.MethodPatch, path+"/{name}", "Change an account's password or scopes")), a.changeAccount)
+	huma.Register(h.API, h.Asking(a.change("removeAccount", http.MethodDelete, path+"/{name}", "Remove an account, end its sessions and revoke its API keys")), a.removeAccount)
 }
 
 type accountList struct {
@@ -74,7 +74,7 @@ func (a *api) addAccount(ctx context.Context, in *body[newAccount]) (*struct{}, 
 			return nil, huma.Error404NotFound(fmt.Sprintf("the tenant %q does not exist; create it first", u.Tenant))
 		}
 	}
-	_, err := a.Edit(Asks{}, func(cfg *config.Config) ([]config.StoredChange, error) {
+	_, err := a.Edit(nil, func(cfg *config.Config) ([]config.StoredChange, error) {
 		if slices.Contains(config.AccountList.Names(cfg), u.Name) {
 			return nil, fmt.Errorf("the account %q already exists", u.Name)
 		}
@@ -130,6 +130,9 @@ func (a *api) changeAccount(ctx context.Context, in *changeAccountInput) (*apity
 			u.Scopes = in.Body.Scopes
 			if !slices.Contains(u.Scopes, string(apitypes.ScopeAdmin)) {
 				revoked = a.revocations(u.Name)
+				if err := rest.Confirm(ctx, rest.KeyRevocations(a.host.KeysOf(u.Name))); err != nil {
+					return config.StoredChange{}, err
+				}
 			}
 		}
 		a.host.Audit(ctx, slog.Any("scopes", scopesOf(u)), slog.Bool("new_password", in.Body.Password != nil))
@@ -164,6 +167,13 @@ type removeAccountInput struct {
 func (a *api) removeAccount(ctx context.Context, in *removeAccountInput) (*apitypes.Warnings, error) {
 	var revoked []string
 	err := a.editAccount(ctx, in.Name, func(u *config.AdminUser) (config.StoredChange, error) {
+		effects := []apitypes.Effect{apitypes.AccountDeleted.Of(u.Name)}
+		if in.KeysTo == "" {
+			effects = append(effects, rest.KeyRevocations(a.host.KeysOf(u.Name)))
+		}
+		if err := rest.Confirm(ctx, effects...); err != nil {
+			return config.StoredChange{}, err
+		}
 		if in.KeysTo != "" {
 			a.host.Audit(ctx, slog.String("keys_to", in.KeysTo))
 			if err := a.host.HandOverKeys(u.Name, in.KeysTo); err != nil {
@@ -181,7 +191,7 @@ func (a *api) removeAccount(ctx context.Context, in *removeAccountInput) (*apity
 
 // editAccount saves the change that edit derives from a copy of an account.
 func (a *api) editAccount(ctx context.Context, name string, edit func(*config.AdminUser) (config.StoredChange, error)) error {
-	_, err := a.Edit(Asks{}, func(cfg *config.Config) ([]config.StoredChange, error) {
+	_, err := a.Edit(nil, func(cfg *config.Config) ([]config.StoredChange, error) {
 		i := slices.Index(config.AccountList.Names(cfg), name)
 		if i < 0 && name == rest.AdminUser {
 			return nil, errBuiltInAccount

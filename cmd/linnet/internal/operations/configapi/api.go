@@ -26,14 +26,14 @@ type Editor struct {
 	Current func() *config.Config
 	// LogLevel is the level in effect, which may be a temporary one.
 	LogLevel slog.Leveler
-	// Edit saves and applies the changes that derive returns, or fails with an UnconfirmedError. No other change happens in between.
-	Edit func(asks Asks, derive func(*config.Config) ([]config.StoredChange, error)) (apitypes.Reloaded, error)
+	// Edit saves and applies the changes that derive returns, unless confirm refuses them. That may be nil. No other change happens in between.
+	Edit func(confirm Confirmer, derive func(*config.Config) ([]config.StoredChange, error)) (apitypes.Reloaded, error)
 	// Hosts returns the names and addresses that a listener's certificates are valid for.
 	Hosts func(*config.Listener) []string
 	// InternalChain returns a listener's certificate and the broker's CA that has signed it, or nil.
 	InternalChain func(listener string) []*x509.Certificate
 	// Reset discards the stored changes with the given IDs, or all of them.
-	Reset func(ids []string, asks Asks) (removed []string, done apitypes.Reloaded, err error)
+	Reset func(ctx context.Context, ids []string, confirm Confirmer) (removed []string, done apitypes.Reloaded, err error)
 }
 
 type api struct {
@@ -49,12 +49,11 @@ func (e Editor) Manage(o *rest.Options) {
 		a := &api{e, h, o.Server, o.Server.Tenants()}
 		huma.Register(h.API, h.Describe("listSettings", http.MethodGet, "/config/settings", "List the settings in effect and their sources"), a.listSettings)
 		patch := a.change("changeSettings", http.MethodPatch, "/config/settings", "Change settings")
-		patch.Errors = append(patch.Errors, http.StatusPreconditionFailed, http.StatusPreconditionRequired)
-		huma.Register(h.API, patch, a.changeSettings)
+		patch.Errors = append(patch.Errors, http.StatusPreconditionFailed)
+		huma.Register(h.API, h.Asking(patch), a.changeSettings)
 		huma.Register(h.API, h.Describe("listStoredChanges", http.MethodGet, "/config/changes", "List and export the stored changes"), a.listChanges)
 		reset := a.change("resetStoredChanges", http.MethodPost, "/config/changes/reset", "Discard stored changes")
-		reset.Errors = append(reset.Errors, http.StatusPreconditionRequired)
-		huma.Register(h.API, reset, a.reset)
+		huma.Register(h.API, h.Asking(reset), a.reset)
 		huma.Register(h.API, h.Describe("listEndpoints", http.MethodGet, "/config/endpoints", "List what devices need in order to connect"), a.listEndpoints)
 		a.registerForms()
 		a.registerAccounts()
@@ -92,8 +91,8 @@ func problem(err error) error {
 		return huma.Error503ServiceUnavailable(err.Error())
 	case errors.Is(err, errChangedMeanwhile):
 		return huma.Error412PreconditionFailed(err.Error())
-	case errors.As(err, new(UnconfirmedError)):
-		return huma.NewError(http.StatusPreconditionRequired, err.Error(), &huma.ErrorDetail{Location: "query.disconnect", Message: "must be true to make the change anyway"})
+	case errors.As(err, new(*rest.Unconfirmed)):
+		return err
 	case errors.Is(err, rest.ErrBadEntry):
 		return rest.Invalid(err)
 	}
@@ -126,7 +125,7 @@ func (a *api) changeSettings(ctx context.Context, in *settingsInput) (*body[apit
 		return nil, problem(invalid(err))
 	}
 	in.Disconnect = in.Disconnect || !slices.ContainsFunc(slices.Collect(maps.Keys(in.Body.Settings)), config.CanDisconnect)
-	done, err := a.Edit(in.asks(), func(cfg *config.Config) ([]config.StoredChange, error) {
+	done, err := a.Edit(in.confirmer(ctx, apitypes.ClientsDisconnected), func(cfg *config.Config) ([]config.StoredChange, error) {
 		values := cfg.WithLogLevel(a.LogLevel.Level()).Values()
 		for key, want := range in.Body.Expected {
 			if values[key] != want {
@@ -168,7 +167,11 @@ func (a *api) reset(ctx context.Context, in *resetInput) (*warned[apitypes.Reset
 		return nil, huma.Error422UnprocessableEntity("set either ids or all")
 	}
 	before := a.Current()
-	removed, done, err := a.Reset(in.Body.IDs, in.asks())
+	always := []apitypes.EffectCode{apitypes.ClientsDisconnected, apitypes.AuthenticationOff}
+	if rest.AsksAboutLockouts(ctx) {
+		always = append(always, apitypes.EntriesDeleted)
+	}
+	removed, done, err := a.Reset(ctx, in.Body.IDs, in.confirmer(ctx, always...))
 	a.host.Audit(ctx, discarded(before, removed)...)
 	return &warned[apitypes.ResetResult]{*rest.Warn(done.Warnings), apitypes.ResetResult{Reset: append([]string{}, removed...), WaitingForRestart: done.WaitingForRestart}}, problem(err)
 }

@@ -1,55 +1,41 @@
 package configapi
 
 import (
-	"fmt"
-	"strings"
+	"context"
+	"errors"
+	"slices"
 
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 // Confirmation is the part of a request that allows it to disconnect clients.
 type Confirmation struct {
-	apitypes.Interactive
 	Disconnect bool `query:"disconnect" doc:"Make the change even if it disconnects clients, or is a reset that turns authentication off. Otherwise the status is then 428, and nothing changes."`
 }
 
-func (c Confirmation) asks() Asks {
-	return Asks{Disconnects: !c.Disconnect, Lockouts: !c.Disconnect && c.ConfirmsLockouts()}
-}
+// Confirmer returns an error if the effects of a change are not confirmed. It is called once, before anything changes.
+type Confirmer func(effects []apitypes.Effect) error
 
-// Asks lists the effects of a change that need a confirmation.
-type Asks struct {
-	Disconnects      bool
-	Lockouts         bool // clients may fail at their next connection
-	NoAuthentication bool // clients could connect without a password; only a reset asks
-	// Deletions are the IDs of the entries that a reset is about to delete.
-	Deletions []string
-}
-
-// UnconfirmedError means that a change was not made, because of these effects.
-type UnconfirmedError struct {
-	Disconnects      int
-	Lockouts         []string
-	Deletions        []string
-	NoAuthentication string // see config.Config.AuthenticationLostIn
-}
-
-// Error is what the commands and the dashboard show before they ask.
-func (e UnconfirmedError) Error() string {
-	var effects []string
-	if e.NoAuthentication != "" {
-		effects = append(effects, "would turn authentication off ("+e.NoAuthentication+")")
+// confirmer asks a caller about all effects if it wants that. Any other caller must confirm those in always, and with
+// apitypes.ConfirmLockouts also lockouts.
+func (c Confirmation) confirmer(ctx context.Context, always ...apitypes.EffectCode) Confirmer {
+	if rest.AsksAboutLockouts(ctx) {
+		always = append(always, apitypes.ClientsLockedOut)
 	}
-	if e.Deletions != nil {
-		effects = append(effects, "would delete "+strings.Join(e.Deletions, ", "))
+	switch {
+	case rest.Asks(ctx):
+		return func(effects []apitypes.Effect) error { return rest.Confirm(ctx, effects...) }
+	case c.Disconnect:
+		return nil
 	}
-	if e.Disconnects == 1 {
-		effects = append(effects, "would disconnect 1 client")
-	} else if e.Disconnects > 1 {
-		effects = append(effects, fmt.Sprintf("would disconnect %d clients", e.Disconnects))
+	return func(effects []apitypes.Effect) error {
+		err := rest.RequireConfirmation(ctx, slices.DeleteFunc(effects, func(e apitypes.Effect) bool { return !slices.Contains(always, e.Code) })...)
+		if question, ok := errors.AsType[*rest.Unconfirmed](err); ok {
+			question.Add(&huma.ErrorDetail{Location: "query.disconnect", Message: "must be true to make the change anyway"})
+		}
+		return err
 	}
-	if e.Lockouts != nil {
-		effects = append(effects, "may lock clients out: "+strings.Join(e.Lockouts, "; "))
-	}
-	return "this change " + strings.Join(effects, ", and ")
 }

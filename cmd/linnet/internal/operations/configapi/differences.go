@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -17,6 +18,8 @@ type DeployedFiles struct {
 	Current func() *config.Config
 	Compare func(context.Context) (config.Drift, error)
 	Reset   func(context.Context) (apitypes.Reloaded, error)
+	// ResetEffects describes what Reset would do about the differences.
+	ResetEffects func(context.Context, config.Drift) ([]apitypes.Effect, error)
 	// AcceptOverridden forgets the run-time changes that the files have overridden, and returns their IDs.
 	AcceptOverridden func() ([]string, error)
 }
@@ -34,14 +37,11 @@ func (f DeployedFiles) Manage(o *rest.Options) {
 				d, err := f.Compare(ctx)
 				return &body[config.Drift]{d}, problem(err)
 			})
-		huma.Register(h.API, describe("resetToFiles", http.MethodPost, "/reset", "Discard all run-time changes, and apply this node's deployed files as they are"),
-			func(ctx context.Context, _ *struct{}) (*body[apitypes.Reloaded], error) {
-				if d, err := f.Compare(ctx); err == nil {
-					h.Audit(ctx, discarded(f.Current(), config.DifferenceIDs(d.Differences))...)
-				}
-				done, err := f.Reset(ctx)
-				return &body[apitypes.Reloaded]{done}, problem(err)
-			})
+		reset := describe("resetToFiles", http.MethodPost, "/reset", "Discard all run-time changes, and apply this node's deployed files as they are")
+		huma.Register(h.API, h.Asking(reset), func(ctx context.Context, _ *struct{}) (*body[apitypes.Reloaded], error) {
+			done, err := f.reset(ctx, h)
+			return &body[apitypes.Reloaded]{done}, problem(err)
+		})
 		huma.Register(h.API, describe("acceptOverridden", http.MethodPost, "/accept", "Forget the run-time changes that the files have overridden"),
 			func(ctx context.Context, _ *struct{}) (*body[apitypes.ResetResult], error) {
 				ids, err := f.AcceptOverridden()
@@ -49,4 +49,30 @@ func (f DeployedFiles) Manage(o *rest.Options) {
 				return &body[apitypes.ResetResult]{apitypes.ResetResult{Reset: append([]string{}, ids...)}}, problem(err)
 			})
 	})
+}
+
+func (f DeployedFiles) reset(ctx context.Context, h rest.Host) (done apitypes.Reloaded, err error) {
+	d, err := f.Compare(ctx)
+	if err == nil {
+		h.Audit(ctx, discarded(f.Current(), config.DifferenceIDs(d.Differences))...)
+	}
+	if rest.Asks(ctx) {
+		if err != nil {
+			return done, err
+		}
+		effects, err := f.ResetEffects(ctx, d)
+		if err != nil {
+			return done, err
+		}
+		if err := rest.Confirm(ctx, effects...); err != nil {
+			return done, err
+		}
+	}
+	if done, err = f.Reset(ctx); err != nil {
+		return done, err
+	}
+	if left, err := f.Compare(ctx); err == nil && slices.Contains(config.DifferenceIDs(left.Differences), config.DatabaseSetting) {
+		done.Warnings = append(done.Warnings, "the user database stays enabled, because its users protect this broker; set "+config.DatabaseSetting+" in the file")
+	}
+	return done, nil
 }

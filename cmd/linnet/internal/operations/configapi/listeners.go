@@ -21,9 +21,7 @@ var errNoListener = errors.New("no listener has this ID; see linnet listeners")
 func (a *api) registerListeners() {
 	const path = "/config/listeners"
 	asking := func(id, method, path, summary string) huma.Operation {
-		op := a.change(id, method, path, summary)
-		op.Errors = append(op.Errors, http.StatusPreconditionRequired)
-		return op
+		return a.host.Asking(a.change(id, method, path, summary))
 	}
 	h, add := a.host, asking("addListener", http.MethodPost, path, "Add a listener")
 	add.DefaultStatus = http.StatusCreated
@@ -113,7 +111,7 @@ func (a *api) removeListener(ctx context.Context, in *listenerInput) (*struct{},
 
 // editListener saves the change that edit derives from a listener, which is nil if there is none with the ID.
 func (a *api) editListener(ctx context.Context, id string, c Confirmation, edit func(*config.Config, *config.Listener) (config.StoredChange, error)) (*warned[apitypes.ConfigListener], error) {
-	done, err := a.Edit(c.asks(), func(cfg *config.Config) ([]config.StoredChange, error) {
+	done, err := a.Edit(c.confirmer(ctx, apitypes.ClientsDisconnected), func(cfg *config.Config) ([]config.StoredChange, error) {
 		s, err := edit(cfg, cfg.Listener(id))
 		if err != nil {
 			return nil, err

@@ -145,11 +145,17 @@ func callBack(ctx context.Context, method, path string) ([]byte, error) {
 	return body, err
 }
 
+// RelayedByFollower reports whether a request about the node that receives it is about another node than this one.
+func RelayedByFollower(ctx context.Context) bool {
+	from, relayed := ctx.Value(http.LocalAddrContextKey).(relayedAddr)
+	return relayed && !from.own
+}
+
 // passBack returns an operation that runs on the node that has relayed a request, and otherwise calls local. A new
 // leader relays to itself until its broker listens, and those connections outlast its role as a follower.
 func passBack[T any](method, path string, local func(context.Context) (T, error)) func(context.Context) (T, error) {
 	return func(ctx context.Context) (result T, err error) {
-		if from, relayed := ctx.Value(http.LocalAddrContextKey).(relayedAddr); !relayed || from.own {
+		if !RelayedByFollower(ctx) {
 			return local(ctx)
 		}
 		body, err := callBack(ctx, method, path)
