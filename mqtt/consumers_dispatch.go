@@ -21,7 +21,7 @@ type dispatcher struct {
 	// These are copies for callers outside a pass.
 	listed  atomic.Pointer[[]*worker]
 	denied  atomic.Int64
-	failing atomic.Pointer[dispatch.Failing] // nil if no message is failing
+	failing atomic.Pointer[failingSummary] // nil if no message is failing
 
 	scheduler *dispatch.Scheduler
 	router    *router     // of the caller of the running pass; may be nil

@@ -3,6 +3,8 @@ package mqtt
 import (
 	"errors"
 	"slices"
+
+	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 )
 
 // FailingMessage describes a message that workers have repeatedly left unacknowledged, because of an outage or because
@@ -14,6 +16,17 @@ type FailingMessage struct {
 	Topic, ClientID string
 	// Attempts is how many workers have disconnected or timed out with it.
 	Attempts int
+	// Payload is the first KiB of its payload, and PayloadBytes the whole size.
+	Payload      string
+	PayloadBytes int
+}
+
+const failingPayloadBytes = 1 << 10
+
+// failingSummary is the scheduler's summary, with the message that it describes.
+type failingSummary struct {
+	*dispatch.Failing
+	message FailingMessage
 }
 
 // takeSkips returns the IDs that SkipFailing has accepted since the last call.
@@ -27,8 +40,17 @@ func (q *groupQueue) takeSkips() []uint64 {
 
 // publishFailing makes the scheduler's summary of the failing messages available outside the pass.
 func (q *groupQueue) publishFailing() {
-	if summary := q.scheduler.Failing(); summary != q.failing.Load() {
-		q.failing.Store(summary)
+	summary, published := q.scheduler.Failing(), q.failing.Load()
+	switch {
+	case summary == nil && published != nil:
+		q.failing.Store(nil)
+	case summary != nil && (published == nil || published.Failing != summary):
+		m := FailingMessage{ID: summary.ID, Topic: summary.Topic, ClientID: summary.Publisher, Attempts: summary.Attempts}
+		if held, ok := summary.Body.(*heldMessage); ok && held.msg != nil {
+			payload := held.msg.Payload
+			m.Payload, m.PayloadBytes = string(payload[:min(len(payload), failingPayloadBytes)]), len(payload)
+		}
+		q.failing.Store(&failingSummary{summary, m})
 	}
 }
 

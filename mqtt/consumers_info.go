@@ -83,7 +83,7 @@ func (g *ConsumerGroup) Info() ConsumerGroupInfo {
 	info.QoS0AtRisk = !info.Options.UpgradeQoS && info.Messages > 0 && q.hasQoS0(now-instant(info.OldestAge))
 	if summary := q.failing.Load(); summary != nil {
 		info.Failing = len(summary.IDs)
-		info.MostFailed = FailingMessage{ID: summary.ID, Topic: summary.Topic, ClientID: summary.Publisher, Attempts: summary.Attempts}
+		info.MostFailed = summary.message
 	}
 	q.mu.Lock()
 	info.PendingDeadLetters, info.DeadLetterErr = len(q.deadLetters), q.failure

@@ -3,10 +3,12 @@ package rest
 import (
 	"context"
 	"net/http"
+	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
@@ -36,7 +38,7 @@ func (api *consumerAPI) register(a huma.API) {
 	}, func(ctx context.Context, _ *struct{}) (*body[consumerGroupList], error) {
 		list := consumerGroupList{Consumers: []apitypes.ConsumerGroup{}}
 		for _, g := range api.server.ConsumerGroups() {
-			if view, visible := viewOf(ctx).consumerGroup(g); visible {
+			if view, visible := consumerGroupFor(ctx, g); visible {
 				list.Consumers = append(list.Consumers, view)
 			}
 		}
@@ -50,7 +52,7 @@ func (api *consumerAPI) register(a huma.API) {
 		if err != nil {
 			return nil, err
 		}
-		view, visible := viewOf(ctx).consumerGroup(g)
+		view, visible := consumerGroupFor(ctx, g)
 		if !visible {
 			return nil, errNoConsumerGroup()
 		}
@@ -108,7 +110,7 @@ func viewConsumerGroup(g *mqtt.ConsumerGroupInfo) apitypes.ConsumerGroup {
 		Replayed: g.Replayed, Failing: g.Failing, UpgradeQoS: o.UpgradeQoS, QoS0AtRisk: g.QoS0AtRisk, OtherSubscriptions: g.OtherFilters,
 	}
 	if g.Failing > 0 {
-		v.MostFailed = new(apitypes.FailingMessage(g.MostFailed))
+		v.MostFailed = viewFailing(&g.MostFailed)
 	}
 	if g.DeadLetterErr != nil {
 		v.DeadLetterError = g.DeadLetterErr.Error()
@@ -122,4 +124,27 @@ func viewConsumerGroup(g *mqtt.ConsumerGroupInfo) apitypes.ConsumerGroup {
 // workerFilter returns the filter that a group's workers subscribe to.
 func workerFilter(g *mqtt.ConsumerGroupInfo) string {
 	return "$share/" + g.Name + "/" + g.Options.Filter
+}
+
+func viewFailing(m *mqtt.FailingMessage) *apitypes.FailingMessage {
+	payload := []byte(m.Payload)
+	for cut := 1; cut < utf8.UTFMax && m.PayloadBytes > len(m.Payload) && !utf8.Valid(payload); cut++ { // a character may be split
+		if shorter := payload[:len(payload)-cut]; utf8.Valid(shorter) {
+			payload = shorter
+		}
+	}
+	shown := viewMessage(&packets.Publish{Payload: payload})
+	return &apitypes.FailingMessage{
+		ID: m.ID, Topic: m.Topic, ClientID: m.ClientID, Attempts: m.Attempts, Payload: shown.Payload, PayloadBase64: shown.PayloadBase64, PayloadBytes: m.PayloadBytes,
+	}
+}
+
+// consumerGroupFor is tenantView.consumerGroup, without a payload that the caller may not read.
+func consumerGroupFor(ctx context.Context, g *mqtt.ConsumerGroup) (view apitypes.ConsumerGroup, visible bool) {
+	v := viewOf(ctx)
+	view, visible = v.consumerGroup(g)
+	if m := view.MostFailed; m != nil && (!identityOf(ctx).may(apitypes.ScopeRead) || !v.mayRead(v.fullTopic(m.Topic))) {
+		m.Payload, m.PayloadBase64 = nil, nil
+	}
+	return view, visible
 }

@@ -46,6 +46,10 @@ type FailingMessage struct {
 	Topic    string `json:"topic"`
 	ClientID string `json:"client_id" doc:"Its publisher."`
 	Attempts int    `json:"attempts"`
+
+	Payload       *string `json:"payload,omitempty" doc:"The first KiB of the payload, if that is text. It requires the read scope."`
+	PayloadBase64 []byte  `json:"payload_base64,omitempty" doc:"The same for any other payload."`
+	PayloadBytes  int     `json:"payload_bytes,omitempty" doc:"The size of the whole payload."`
 }
 
 // ConsumerReplay describes the messages that a replay has added to a group's queue, or would add.

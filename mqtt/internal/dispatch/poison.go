@@ -106,6 +106,7 @@ type failureRecord struct {
 	// exit after one message.
 	confirmed   bool
 	skipped     bool // see Review.Skip
+	excused     int  // the summary omits the message while it has this many attempts
 	wasBlocking bool // see Message.WasBlocking
 }
 

@@ -175,6 +175,34 @@ func TestALoneFailingMessageStaysUntilItIsSkipped(t *testing.T) {
 	}
 }
 
+func TestSkipEndsTheWarningAboutItsBatch(t *testing.T) {
+	t.Parallel()
+	g := newTestGroup(t, true)
+	g.publish("meter")
+	valid := g.publish("meter")
+	for range FreeAttempts {
+		w := g.join("a", 10)
+		g.run()
+		w.leave(TimedOut)
+	}
+	g.run()
+	failing := g.scheduler.Failing()
+	if failing == nil || len(failing.IDs) != 2 {
+		t.Fatalf("failing: %+v, want both messages", failing)
+	}
+	g.review = &Review{Skip: []uint64{failing.ID}}
+	g.run()
+	if failing := g.scheduler.Failing(); valid.finished || failing != nil {
+		t.Errorf("the valid message is finished: %t; failing: %+v", valid.finished, failing)
+	}
+	w := g.join("a", 10)
+	g.run()
+	w.leave(TimedOut)
+	if g.run(); g.scheduler.Failing() == nil {
+		t.Error("its own failure is not reported")
+	}
+}
+
 func TestSplitLevel(t *testing.T) {
 	t.Parallel()
 	for batch, want := range map[int]int{1024: 256, 512: 256, 511: 64, 128: 64, 32: 16, 8: 4, 7: 1, 2: 1} {
