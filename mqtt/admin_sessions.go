@@ -146,6 +146,21 @@ type SessionQuery struct {
 	Network netip.Prefix
 	// Connected, if not nil, selects sessions with or without a connection.
 	Connected *bool
+	// Selector, if not nil, narrows the selection further.
+	Selector SessionSelector
+	// Losses, if not nil, also counts for SessionsByDropped and SessionsByLost.
+	Losses LossRecords
+}
+
+// SessionSelector selects sessions by what the server does not know about them. It is called without locks.
+type SessionSelector interface {
+	SelectsSession(clientID string) bool
+}
+
+// LossRecords has counts of dropped messages that begin before the server started. A session's own count applies if it is higher.
+type LossRecords interface {
+	// RecordedLosses returns the deliveries that the ACL has withheld from a client, and all its other dropped messages.
+	RecordedLosses(clientID string) (lost, withheld int64)
 }
 
 // SessionPage is one page of a listing.
@@ -192,13 +207,13 @@ func (s *Server) Sessions(q SessionQuery) (SessionPage, error) {
 	for i := first; i < registryShards; i++ {
 		shard = appendShard(shard[:0], i)
 		for _, sess := range shard {
-			if !q.matches(sess) {
+			if !q.matches(sess) || q.Selector != nil && !q.Selector.SelectsSession(sess.clientID) {
 				continue
 			}
 			if page.Total >= 0 {
 				page.Total++
 			}
-			sel.offer(sess.rank(q.Order, i), sess)
+			sel.offer(sess.rank(&q, i), sess)
 		}
 		if q.Order == SessionsAnyOrder && sel.full() {
 			break
@@ -323,10 +338,18 @@ func (s *session) current() *Client {
 	return s.client
 }
 
+func (q *SessionQuery) lossesOf(s *session) (lost, withheld int64) {
+	if q.Losses != nil {
+		lost, withheld = q.Losses.RecordedLosses(s.clientID)
+	}
+	own := s.losses()
+	return max(lost, own.Total()-own.Withheld()), max(withheld, own.Withheld())
+}
+
 // rank is the session's position in an order; shard is its shard in the registry.
-func (s *session) rank(order SessionOrder, shard int) rank {
+func (s *session) rank(q *SessionQuery, shard int) rank {
 	at := rank{ID: s.clientID}
-	switch order {
+	switch q.Order {
 	case SessionsAnyOrder:
 		at.N = int64(shard)
 	case SessionsByConnectedAt:
@@ -340,7 +363,8 @@ func (s *session) rank(order SessionOrder, shard int) rank {
 		at.N = -int64(s.queued())
 		s.mu.Unlock()
 	case SessionsByDropped:
-		at.N = -s.losses().Total()
+		lost, withheld := q.lossesOf(s)
+		at.N = -lost - withheld
 	case SessionsByDeliveryTime:
 		s.mu.Lock()
 		at.N = -int64(s.slowness(s.server.clock.Now()))
@@ -354,8 +378,8 @@ func (s *session) rank(order SessionOrder, shard int) rank {
 		at.N = -int64(s.lag(s.server.clock.Now()))
 		s.mu.Unlock()
 	case SessionsByLost:
-		lost := s.losses()
-		at.N = lost.Withheld() - lost.Total()
+		lost, _ := q.lossesOf(s)
+		at.N = -lost
 	case SessionsByQueueUsage:
 		_ = s.openQueue() // a failure is logged
 		s.mu.Lock()

@@ -133,6 +133,17 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 	return s.clock.Restored(clock.Nanoseconds(date)), date, nil // identical for all messages with this date, which preserves their order
 }
 
+// DelayOf returns the topic that a message to $delayed/ is published on later, and when, if it were sent now. ok is false for
+// any other topic.
+func (s *Server) DelayOf(topic string) (later string, due time.Time, ok bool) {
+	if !s.isDelayed(topic) {
+		return "", due, false
+	}
+	parsed := topics.DelayedPrefix.ParseName(topic)
+	_, due, err := s.dueAt(parsed.Argument)
+	return parsed.Topic, due, err == nil
+}
+
 // DelayedStats returns the statistics of delayed messages.
 func (s *Server) DelayedStats() DelayedStats {
 	s.loadOrLog()

@@ -49,7 +49,7 @@ type Client struct {
 	InflightReceived   int   `json:"inflight_received" doc:"QoS 2 messages from the client that are not yet released."`
 	MaximumPacketSize  int64 `json:"maximum_packet_size" doc:"The largest packet that the client accepts, in bytes. 0 means no limit."`
 	PendingBytes       int64 `json:"pending_bytes" doc:"Bytes waiting to be written to the connection."`
-	Dropped            int64 `json:"dropped" doc:"Messages to the client that were dropped, plus messages from the client that were refused, since the broker started."`
+	Dropped            int64 `json:"dropped" doc:"Messages to the client that were dropped, plus messages from the client that were refused. The count continues across sessions and restarts, as in /drops."`
 	Withheld           int64 `json:"withheld" doc:"The part of dropped, and of not_authorized in lost, that the ACL withheld from the client."`
 
 	Lost map[string]int64 `json:"lost,omitzero" doc:"The dropped count by reason, like dropped in /stats. Omitted if nothing was dropped."`
