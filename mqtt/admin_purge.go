@@ -344,8 +344,8 @@ func (p *purge) findRetransmitted(ctx context.Context, visit func(*queueEntry)) 
 		}
 	}
 	s.mu.Lock()
-	for _, d := range s.unstoredInflight() {
-		visit(new(d.entry()))
+	for _, e := range s.unstoredSent() {
+		visit(&e)
 	}
 	for pos := s.queue.first; pos < s.queue.next; pos++ {
 		if d := s.queue.at(pos); d.msg != nil {
@@ -435,6 +435,12 @@ func (p *purge) dropInMemory() {
 	for _, d := range s.unstoredInflight() {
 		if e := d.entry(); p.removes(&e, d.seq) {
 			s.removeInflight(d)
+			s.discardEntry(&e, DropPurged)
+		}
+	}
+	for _, e := range s.unstoredDeferred() {
+		if p.removes(&e, e.seq) {
+			s.removeDeferred(e.seq)
 			s.discardEntry(&e, DropPurged)
 		}
 	}

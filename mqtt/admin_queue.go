@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/bits"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -134,8 +135,8 @@ func (l *queueListing) addStored(ctx context.Context, s *session, from uint64) e
 func (l *queueListing) addInMemory(s *session, from uint64) {
 	s.mu.Lock()
 	defer s.unlock()
-	for _, d := range s.unstoredInflight() {
-		if d.seq >= from && d.msg != zeroCopyPlaceholder && !l.add(d.entry(), d.seq) {
+	for _, e := range s.unstoredSent() {
+		if e.seq >= from && e.msg != zeroCopyPlaceholder && !l.add(e, e.seq) {
 			return
 		}
 	}
@@ -145,6 +146,16 @@ func (l *queueListing) addInMemory(s *session, from uint64) {
 			return
 		}
 	}
+}
+
+// unstoredSent returns the unacknowledged and the deferred deliveries of a session without a backlog, in order. s.mu is held.
+func (s *session) unstoredSent() []queueEntry {
+	list := s.unstoredDeferred()
+	for _, d := range s.unstoredInflight() {
+		list = append(list, d.entry())
+	}
+	slices.SortFunc(list, func(a, b queueEntry) int { return cmp.Compare(a.seq, b.seq) })
+	return list
 }
 
 // unstoredInflight returns the unacknowledged deliveries of a session without a backlog. s.mu is held.

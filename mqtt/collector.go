@@ -28,6 +28,7 @@ import (
 //     callbacks per route.
 //   - While its queue is empty, a collector can republish inside the publisher's commit instead of queuing
 //     the message (collector_republish.go).
+//   - It can leave a message in the queue, and go on with later ones (collector_deferral.go).
 //
 // This file has the options and the life cycle, and collector_limits.go decides when the queue is full.
 
@@ -139,6 +140,7 @@ type collectorState struct {
 	latest   atomic.Pointer[Client] // the connection from the last call to Connect
 
 	groupQueue atomic.Pointer[groupQueue] // nil unless the session is the queue of a consumer group
+	deferral   atomic.Pointer[Deferral]   // see session.deferral
 
 	deadLetterBytes             atomic.Int64 // see SetDeadLetterBytes
 	messageReserve, byteReserve reserve
@@ -449,6 +451,20 @@ func (c *Collector) Connect(ctx context.Context) (net.Conn, error) {
 		return nil, errors.Join(fmt.Errorf("connect collector %q: %w", c.clientID, err), ours.Close(), theirs.Close())
 	}
 	return ours, nil
+}
+
+// update calls f with the session's lock, unless the connection has ended.
+func (d *Deferral) update(f func(*session)) {
+	if d.client == nil {
+		return
+	}
+	if s := d.client.session.Load(); s != nil {
+		s.mu.Lock()
+		defer s.unlock()
+		if s.client == d.client {
+			f(s)
+		}
+	}
 }
 
 // connectCollector handles the CONNECT of a collector, which needs no authentication.

@@ -85,7 +85,9 @@ func (pub *publication) mayQueueRepeat() bool { return pub.dup || pub.from.isRul
 // 0 if there are none. Without a backlog, any delivery counts. s.mu is held.
 func (s *session) endOfDeliveriesBefore(seq uint64) (end uint64) {
 	b := s.backlog
-	switch {
+	switch d := s.deferral(); {
+	case d.len() > 0 && (b == nil || d.entries[0].seq < seq):
+		end = seq
 	case b == nil:
 		if s.queue.len > 0 || s.window.used > 0 {
 			end = seq

@@ -38,7 +38,27 @@ func (o *overflow) lower(limits queueLimits) queueLimits {
 	return limits
 }
 
+// dropOldestDeferred drops the oldest deferred delivery, and reports whether there was one within reach. s.mu is held; it is
+// released during the read.
+func (s *session) dropOldestDeferred() bool {
+	d := s.deferral()
+	e := d.oldestIdle()
+	if e == nil {
+		return false
+	}
+	seq := e.seq
+	s.unlock()
+	found, _, _ := d.read(seq) // after an error, a later delivery is dropped instead
+	s.mu.Lock()
+	if e = d.find(seq); e != nil && !e.isBorrowed && found != nil {
+		d.drop(s, e, found, DropQueueFull)
+	}
+	return found != nil || e == nil
+}
+
 func (s *session) dropOldestUntil(fits func() bool) {
+	for !fits() && s.dropOldestDeferred() {
+	}
 	for !fits() && s.loadOldest() {
 		if !fits() { // others may have made room during the read
 			s.dropDurable(s.backlog.loaded.pop(), DropQueueFull)

@@ -76,9 +76,10 @@ func (s *session) currentEntries(page []queueEntry) []queueEntry {
 	}
 	current := page[:0]
 	for _, e := range page {
-		e.inFlight = s.window.hasSeq(e.seq)
-		e.maybeSent = e.maybeSent || e.inFlight || e.seq < b.sent
-		isHere := e.inFlight || e.seq >= b.from || loaded.has(e.seq)
+		deferred := s.deferral().find(e.seq)
+		e.inFlight = s.window.hasSeq(e.seq) || deferred != nil && deferred.isBorrowed
+		e.maybeSent = e.maybeSent || e.inFlight || deferred != nil || e.seq < b.sent
+		isHere := e.inFlight || deferred != nil || e.seq >= b.from || loaded.has(e.seq)
 		if isHere && b.commitDone(e.seq) && !b.isExcluded(e.seq) {
 			current = append(current, e)
 		}
@@ -111,6 +112,7 @@ func (s *session) dropEntries(page []queueEntry, reason DropReason, drop func(*q
 		if !drop(e) {
 			continue
 		}
+		wasDeferred := s.removeDeferred(e.seq)
 		if e.inFlight {
 			s.removeInflight(s.window.find(packetIDFor(e.seq)))
 		}
@@ -120,7 +122,7 @@ func (s *session) dropEntries(page []queueEntry, reason DropReason, drop func(*q
 		}
 		s.releaseDropped(&e.delivery, reason)
 		switch {
-		case e.seq < b.from || e.inFlight:
+		case e.seq < b.from || e.inFlight || wasDeferred:
 		case b.spilled > 1 || s.ended:
 			s.unspill(&e.delivery)
 		default: // spilled is an estimate, and only a refill may conclude that nothing is left

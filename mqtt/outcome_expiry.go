@@ -125,6 +125,9 @@ func (s *session) expireLater(r expiry.Range, at instant) {
 // handles one in flight itself. s.mu is held.
 func (s *session) isOverdue(e *queueEntry) bool {
 	d, own := &e.delivery, expiry.Range{From: e.seq, To: e.seq + 1}
+	if deferred := s.deferral().find(e.seq); deferred != nil && deferred.isBorrowed {
+		return false // Deferral.Return schedules it again
+	}
 	if e.inFlight { // the stored expiry is rounded, so it can be earlier than this one
 		d = s.window.find(packetIDFor(e.seq))
 	}
@@ -160,6 +163,13 @@ func (s *session) expireInMemory(r expiry.Range) (dropped int) {
 	}
 	for p := s.queue.first; r == expiry.All && p < s.queue.next; p++ {
 		reschedule(s.queue.at(p))
+	}
+	for _, e := range s.unstoredDeferred() {
+		if reschedule(&e.delivery); !e.inFlight && e.msg.expires != 0 && e.msg.expired(now) {
+			s.removeDeferred(e.seq)
+			s.discardUncounted(e.delivery, DropExpired)
+			before++
+		}
 	}
 	if s.isOffline() {
 		for _, d := range s.unstoredInflight() {

@@ -106,14 +106,18 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 		s.windowLimit.countAck()
 	}
 	if code.Failed() {
-		if s.collector == nil || code != packets.ErrUnspecified { // a bridge's target, such as a database, has no Reason Codes
-			s.server.stats.refuse(code)
-		}
+		s.countRefusal(code)
 		return
 	}
 	s.tally.completed++
 	s.observeAck(gone.receivedAt, gone.packetID)
 	s.notify(gone, s.hooks().onQosComplete)
+}
+
+func (s *session) countRefusal(code packets.Code) {
+	if s.collector == nil || code != packets.ErrUnspecified { // a bridge's target, such as a database, has no Reason Codes
+		s.server.stats.refuse(code)
+	}
 }
 
 // shortAck is a successful PUBACK, PUBREC, PUBREL or PUBCOMP from the client, in its two-byte form.

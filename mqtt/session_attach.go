@@ -7,6 +7,7 @@ import "time"
 func (s *session) attach(c *Client, expiry uint32) replaced {
 	s.mu.Lock()
 	defer s.unlock()
+	s.endDeferral()
 	before := replaced{s.client, s.expiry.Load(), s.will}
 	if s.client == nil && s.offlineCounted {
 		s.server.stats.offline.Add(-1)
@@ -95,6 +96,7 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	if s.client != c {
 		return false, false
 	}
+	s.endDeferral()
 	if s.backlog != nil {
 		s.setConnection(nil)
 	}

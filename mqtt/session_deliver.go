@@ -46,6 +46,11 @@ func (s *session) deliver(pub *publication, d delivery) {
 		s.unlockFor(pub.router)
 		return
 	}
+	if s.deferral().len() > 0 && d.qos > 0 && !s.makeRoomAmongDeferred(d.msg.size(), s.limitsFor(&d, pub)) {
+		s.discardUncounted(d, DropQueueFull)
+		s.unlockFor(pub.router)
+		return
+	}
 	c := s.online.Load()
 	if c != nil && s.mayPass(c, &d) {
 		s.sendLocked(c, d, pub)

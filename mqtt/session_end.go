@@ -116,6 +116,7 @@ func (s *session) markEnded() (c *Client, will *delayedWill, subs subscriptionSe
 	if s.ended {
 		return nil, nil, subs, false
 	}
+	s.endDeferral()
 	s.ended = true
 	s.tenant().removeSession(s)
 	s.server.stats.disown(s)

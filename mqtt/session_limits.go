@@ -162,6 +162,10 @@ func (s *session) memoryQueueLimits(limits queueLimits) queueLimits {
 		limits.messages -= b.len()
 		limits.bytes -= b.bytes()
 	}
+	if d := s.deferral(); d != nil {
+		limits.messages -= d.len()
+		limits.bytes -= d.size()
+	}
 	return limits
 }
 
@@ -211,17 +215,17 @@ func (s *session) refuses(size int64, withinQuota bool) bool {
 // queued returns the number of queued messages. s.mu is held.
 func (s *session) queued() int {
 	if s.backlog != nil {
-		return s.queue.len + s.backlog.len()
+		return s.queue.len + s.backlog.len() + s.deferral().len()
 	}
-	return s.queue.len
+	return s.queue.len + s.deferral().len()
 }
 
 // queuedBytes returns the size of the queued messages. s.mu is held.
 func (s *session) queuedBytes() int64 {
 	if s.backlog != nil {
-		return s.queue.bytes + s.backlog.bytes()
+		return s.queue.bytes + s.backlog.bytes() + s.deferral().size()
 	}
-	return s.queue.bytes
+	return s.queue.bytes + s.deferral().size()
 }
 
 // hasQueued reports whether any message is queued. s.mu is held.
@@ -247,7 +251,7 @@ const (
 func (s *session) windowHasRoom(c *Client) bool {
 	n := s.outstanding
 	switch {
-	case s.awaitsEarlierAcks():
+	case s.awaitsEarlierAcks(), s.deferral().stopsSending():
 		return false
 	case n == 0:
 		return true
