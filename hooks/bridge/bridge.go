@@ -73,8 +73,8 @@ type Target interface {
 
 	// Send accepts the next message, and may block to apply backpressure. The target calls done once per
 	// call, from any goroutine and in any order. A nil error means that the remote system has the message.
-	// Any other error is permanent and dead-letters the message (see Refuse), except for an error from
-	// Suspect and ErrRecalled, after which the message is redelivered. While the remote system is
+	// Any other error is permanent and dead-letters the message (see Refuse), except for an error from Defer,
+	// Missing or Suspect and ErrRecalled, after which the message is redelivered. While the remote system is
 	// unreachable, the target does not call done; it calls Link.Down and keeps retrying.
 	Send(m *Message, done func(error))
 

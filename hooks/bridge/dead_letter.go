@@ -36,10 +36,13 @@ type pendingDeadLetter struct {
 // maxReasonBytes limits the stored error text, which may quote the message.
 const maxReasonBytes = 1000
 
+func reasonOf(err error) string {
+	reason := err.Error()
+	return strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "")
+}
+
 func newPendingDeadLetter(u *inflight, why, ack error) *pendingDeadLetter {
-	reason := why.Error()
-	reason = strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "")
-	r := Refused{At: time.Now(), Reason: reason, Message: u.message, delivered: u.parts.accepted(u.delivered)}
+	r := Refused{At: time.Now(), Reason: reasonOf(why), Message: u.message, delivered: u.parts.accepted(u.delivered)}
 	return &pendingDeadLetter{Refused: r, inflight: u, ack: ack}
 }
 
@@ -47,7 +50,7 @@ func newPendingDeadLetter(u *inflight, why, ack error) *pendingDeadLetter {
 func (c *forwarder) deadLetter(a *pendingDeadLetter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if a.inflight.id == 0 && len(c.pendingDead) >= max(c.window, cmp.Or(c.refused.MaximumMessages, largeMessages)) { // the window does not bound QoS 0 while the store fails
+	if a.inflight.isTransient() && len(c.pendingDead) >= max(c.window, cmp.Or(c.refused.MaximumMessages, largeMessages)) { // the window does not bound QoS 0 while the store fails
 		c.bridge.deadLetters.discarded.Add(1)
 		c.reserved = c.reserved.minus(a.inflight.reserved)
 		return

@@ -11,7 +11,7 @@ import (
 
 // Deliver returns a Target that calls f for one message at a time. A nil result means that the message was
 // delivered. After an error the message is retried, with a backoff of up to five seconds, while later
-// messages wait. An error from Refuse dead-letters the message instead, as does an error from Suspect if the
+// messages wait. An error from Refuse dead-letters the message instead, as does one from Defer or Suspect if the
 // message turns out to be at fault. ctx is canceled when the bridge stops. f must not modify the message.
 func Deliver(f func(ctx context.Context, m *Message) error) Target {
 	return &funcTarget{f: f, sem: make(chan struct{}, 1)}
@@ -66,8 +66,7 @@ func (t *funcTarget) Send(m *Message, done func(error)) {
 		if err != nil && r.ctx.Err() != nil {
 			return // the shutdown is not the message's fault
 		}
-		_, refused := errors.AsType[*refusedError](err)
-		if err == nil || refused || IsSuspect(err) || errors.Is(err, ErrNoNews) || errors.Is(err, ErrExpired) {
+		if err == nil || refusalOf(err) != nil || IsSuspect(err) || errors.Is(err, ErrNoNews) || errors.Is(err, ErrExpired) {
 			r.link.Up()
 			done(err)
 			return

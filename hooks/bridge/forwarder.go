@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/bridge/internal/waiting"
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/packets"
@@ -23,7 +23,7 @@ import (
 //   - The sendLoop goroutine passes it to Target.Send, in order.
 //   - The target calls inflight.done. On success the message is acknowledged, which removes it from the
 //     queue. A permanent error dead-letters it (dead_letter.go). An error from Suspect recalls all in-flight
-//     messages and starts poison message detection (poison.go), unless only its destination is refused (held.go).
+//     messages and starts poison message detection (poison.go). One from Defer makes it wait (deferred.go).
 //
 // A message is acknowledged only when its outcome is final, so delivery is at least once: after a crash or a
 // reconnect, the session redelivers the rest. Inbound messages use the same connection in the other direction
@@ -51,7 +51,9 @@ type forwarder struct {
 	stopping     chan struct{} // closed when no more messages will be sent to the target
 	sendLoopDone chan struct{} // closed when sendLoop has returned
 	runDone      chan struct{} // closed when run has returned
+	ctx          context.Context
 	cancel       context.CancelFunc
+	session      atomic.Pointer[session] // the current connection; nil while disconnected
 	closing      sync.Once
 	routines     sync.WaitGroup
 
@@ -63,13 +65,7 @@ type forwarder struct {
 	recalled    atomic.Bool              // see Message.Recalled
 	solo        atomic.Pointer[inflight] // see Message.Alone
 	stalled     atomic.Bool              // the target fails every attempt, whatever state it reports
-	refusing    atomic.Bool              // the cause of that is errRefusesAll
 	widened     atomic.Bool              // see receiveWindow
-
-	// See held.go.
-	held      atomic.Pointer[heldMessages] // of the current connection
-	targetUp  atomic.Bool                  // the target's last report, which held messages override
-	reporting sync.Mutex                   // held by reportHeld
 
 	// Used by deadLetterLoop; see dead_letter.go.
 	deadLetterWake     chan struct{} // signaled when pendingDead may be non-empty
@@ -79,7 +75,6 @@ type forwarder struct {
 	announcing         retry.State
 
 	mu          sync.Mutex
-	session     *session    // the current connection; nil while disconnected
 	returned    []*inflight // messages that the target returned during a recall
 	pendingDead []pendingDeadLetter
 	reserved    usage // dead-letter queue space for messages that are not stored yet
@@ -89,12 +84,11 @@ type forwarder struct {
 type inflight struct {
 	forwarder  *forwarder
 	session    *session
-	id         uint16 // 0 for QoS 0
+	id         uint16 // 0 for QoS 0, and for a message that has waited
 	message    *Message
 	receivedAt time.Time   // when it arrived from the session
 	deadline   time.Time   // when it expires in the inbox, whose lock guards the field; zero if it does not
 	seq        uint64      // position among the session's messages
-	arrival    uint64      // the same, including those of QoS 0
 	sendSeq    uint64      // position among the messages sent to the target
 	doneCalled atomic.Bool // the target has called done since it last got the message
 	err        error       // the error passed to done, if the result was not final
@@ -102,11 +96,17 @@ type inflight struct {
 	expired    bool        // it was discarded with ErrExpired
 	probe      *probeState // nil for most messages
 	parts      partOutcomes
-	held       heldState
 	valueless  atomic.Bool // it deletes a retained message, so it has none of the values that the target needs
 
+	// See deferred.go.
+	retry       waiting.Message // zero unless it has waited
+	destination string          // see Message.SetDestination
+	deferred    atomic.Bool     // it waits, and this inflight has ended
+	unconfirmed atomic.Bool     // see Message.SetUnconfirmed
+
+	isShared  bool      // it goes to several parts
 	reserved  usage     // its share of forwarder.reserved
-	discard   bool      // it is Malformed and has QoS 0, and the dead-letter queue has no room for it
+	discard   bool      // it is transient, or Malformed with QoS 0, and the dead-letter queue has no room for it
 	delivered delivered // empty unless it is a resent dead letter
 }
 
@@ -118,14 +118,13 @@ func newForwarder(b *Bridge, o *Options, queue *queueControl) *forwarder {
 	}
 	c.broker, _ = o.Target.(BrokerTarget)
 	c.inbound.init()
-	c.Destinations().SetBridge(&blame.Bridge{Behind: waitsBehind, Confirm: confirm})
 	c.progress.start, queue.forwarder = time.Now(), c
 	return c
 }
 
 func (c *forwarder) start() {
 	ctx, cancel := context.WithCancel(context.Background())
-	c.cancel = cancel
+	c.ctx, c.cancel = ctx, cancel
 	c.routines.Go(func() { c.run(ctx) })
 	c.routines.Go(c.sendLoop)
 	c.routines.Go(func() { c.deadLetterLoop(ctx) })
@@ -158,6 +157,7 @@ func (c *forwarder) run(ctx context.Context) {
 				c.routines.Go(c.queue.setServing) // it may send to the session, which this goroutine must read
 			}
 			first = false
+			s.deferrals.init(c)
 			c.attach(s)
 			err = s.read(c)
 			c.attach(nil)
@@ -186,7 +186,7 @@ func (c *forwarder) run(ctx context.Context) {
 // those of QoS 0.
 func (c *forwarder) clearInbox() {
 	for u := c.inbox.pop(); u != nil; u = c.inbox.pop() {
-		if u.id == 0 {
+		if u.isTransient() {
 			c.bridge.stats.overrun.Add(1)
 		}
 	}
@@ -195,27 +195,29 @@ func (c *forwarder) clearInbox() {
 
 // attach switches to a new connection, or to none.
 func (c *forwarder) attach(s *session) {
-	c.mu.Lock()
-	c.session = s
-	c.mu.Unlock()
+	c.session.Store(s)
 	c.inbound.attach(s)
-	if s == nil {
-		return
-	}
-	if c.held.Swap(&s.held) != nil {
-		c.reportHeld()
-	}
 }
+
+func (c *forwarder) newInflight(s *session, pk *packets.Publish) (*inflight, error) {
+	m, skipped, err := messageOf(pk)
+	if err != nil {
+		return nil, err
+	}
+	m.inflight = &inflight{forwarder: c, session: s, id: pk.PacketID, message: m, receivedAt: time.Now(), delivered: skipped}
+	return m.inflight, nil
+}
+
+// isTransient reports whether the message is not in the queue; see mqtt.CollectorOptions.TransientQoS0.
+func (u *inflight) isTransient() bool { return u.id == 0 && u.retry.Position == 0 }
 
 // handlePublish adds a message from the session to the inbox.
 func (c *forwarder) handlePublish(s *session, pk *packets.Publish) error {
-	m, skipped, err := messageOf(pk)
+	u, err := c.newInflight(s, pk)
 	if err != nil {
 		return err
 	}
-	u := &inflight{forwarder: c, session: s, id: pk.PacketID, message: m, receivedAt: time.Now(), delivered: skipped}
-	s.arrivals++
-	m.inflight, u.arrival = u, s.arrivals
+	m := u.message
 	if seconds := m.Properties.MessageExpiryInterval; seconds > 0 && c.broker != nil && pk.QoS > 0 { // its outcome must be on time
 		u.deadline = u.receivedAt.Add(time.Duration(seconds) * time.Second)
 	}
@@ -249,16 +251,16 @@ func (c *forwarder) sendNext() bool {
 		c.handleRecall()
 		return !isClosed(c.stopping)
 	}
-	c.retryHeld()
-	if c.inbox.size() == 0 || !c.waitUnpaused() { // a message can expire only while it is in the inbox
-		return false
+	// Retries and new messages take turns. A message can expire only while it is in the inbox.
+	if retried := c.retryDeferred(); c.inbox.size() == 0 || c.recalled.Load() || !c.waitUnpaused() {
+		return retried && !isClosed(c.stopping)
 	}
 	u := c.inbox.pop()
 	switch {
 	case u == nil:
 		return false
 	case u.session.isClosed(): // it will be redelivered
-	case c.widened.Load() && c.outstanding.Load() >= int64(c.window):
+	case c.outstanding.Load() >= int64(c.window) && (c.widened.Load() || u.session.deferrals.active.Load()):
 		c.inbox.pushFront(u)
 		return c.drain()
 	case u.isEarly():
@@ -271,9 +273,6 @@ func (c *forwarder) sendNext() bool {
 
 // Lease implements lease.Holder.
 func (c *forwarder) Lease() lease.Check { return c.bridge.lease }
-
-// Destinations implements blame.Holder.
-func (c *forwarder) Destinations() *blame.Record { return &c.bridge.persister.destinations }
 
 // waitUnpaused blocks while the bridge is paused, and reports whether the forwarder is still running.
 func (c *forwarder) waitUnpaused() bool {
@@ -288,10 +287,15 @@ func (c *forwarder) waitUnpaused() bool {
 
 // send passes a message to the target, with the remainder of its Message Expiry Interval.
 func (c *forwarder) send(u *inflight) {
-	m, isFirst := u.message, u.sendSeq == 0
+	if u.holdBack(false) {
+		return
+	}
+	m, isFirst := u.message, u.sendSeq == 0 && !u.retry.Retried
+	if end := &u.session.deferrals.sentEnd; u.id != 0 && u.seq >= end.Load() {
+		end.Store(u.seq + 1)
+	}
 	c.sendCount++
-	u.sendSeq, u.held.accepted = c.sendCount, u.session.held.accepted.Load()
-	u.held.sent.Store(u.sendSeq)
+	u.sendSeq = c.sendCount
 	u.doneCalled.Store(false)
 	if c.outstanding.Load() == 0 {
 		c.progress.begin()
@@ -331,16 +335,19 @@ func (u *inflight) done(err error) {
 	}
 	c := u.forwarder
 	c.progress.finish(err)
-	refusal := blame.RefusalOf(err)
-	if err != nil && u.valueless.Load() && (!isRedelivered(err) || refusal != nil && !refusal.Worked) && !errors.Is(err, ErrExpired) {
+	if err != nil && u.valueless.Load() && !isRedelivered(err) && !errors.Is(err, ErrExpired) {
 		err = ErrNoNews // resending it could never succeed
 	}
-	switch err = c.admitResult(u, err); {
+	err = c.admitResult(u, err)
+	if refusal := refusalOf(err); refusal != nil && refusal.waits && !u.isTransient() && !u.deferred.Load() {
+		u.deferRefused(err, refusal.missing)
+	} else if err == nil && u.unconfirmed.Load() && !u.retry.Retried {
+		u.holdBack(false) // it may have overtaken a message, or have been refused too
+	}
+	switch {
+	case u.deferred.Load():
 	case c.solo.Load() == u:
 		u.err = err
-	case err != nil && blame.RefusalOf(err) != nil:
-		c.hold(u, refusal)
-	case err == nil && u.session.held.holdOvertaking(u):
 	case isRedelivered(err), err == nil && u.message.Retain && c.recalled.Load():
 		u.err = err
 		c.mu.Lock()
@@ -354,18 +361,23 @@ func (u *inflight) done(err error) {
 	if c.outstanding.Add(-1) == 0 {
 		notify(c.drained)
 	}
+	if u.session.deferrals.active.Load() {
+		notify(c.inbox.wake) // there may be room for a retry
+	}
 }
 
 // finish applies the final result of a message.
 func (u *inflight) finish(err error) {
 	c := u.forwarder
 	f := &c.bridge.stats
-	c.finishHeld(u, err)
+	if u.accepted = err == nil; u.accepted {
+		c.recovered()
+	}
 	_, isCounted := errors.AsType[*countedError](err)
 	switch {
+	case !u.leaveLine(err):
+		return
 	case err == nil:
-		u.accepted = true
-		c.recovered()
 		f.forwarded.Add(1)
 	case isCounted:
 		c.deadLetter(newPendingDeadLetter(u, err, nil))
@@ -398,8 +410,11 @@ func (c *forwarder) refuse(a *pendingDeadLetter) {
 
 // acknowledge removes a message from the bridge's queue. With an error, the session counts it as refused.
 func (u *inflight) acknowledge(err error) {
-	if u.id != 0 {
-		u.session.acknowledge(u, err)
+	if u.isTransient() {
+		return
+	}
+	if u.session.acknowledge(u, err); u.session.deferrals.active.Load() {
+		notify(u.forwarder.inbox.wake) // a retry may have waited for it
 	}
 }
 
@@ -413,9 +428,8 @@ func notify(c chan<- struct{}) {
 
 // Up reports that the remote system is reachable.
 func (c *forwarder) Up() {
-	c.targetUp.Store(true)
 	switch {
-	case c.stalled.Load() || c.heldCause() != nil || !c.bridge.stats.target.Up():
+	case c.stalled.Load() || !c.bridge.stats.target.Up():
 	case c.broker == nil && !c.opened.Load(): // a target without a connection reports Up before its first request
 		c.bridge.log.Info("forwarding started")
 	default:
@@ -425,19 +439,7 @@ func (c *forwarder) Up() {
 
 // Down reports why the remote system is unreachable.
 func (c *forwarder) Down(err error) {
-	c.targetUp.Store(false)
-	c.reportDown(err)
-}
-
-// isConnected reports whether the target has a connection, although some messages may not be forwarded.
-func (c *forwarder) isConnected() bool {
-	return c.queue.connected.Load() || c.heldCause() != nil && c.targetUp.Load()
-}
-
-// reportDown records and logs why messages are not forwarded.
-func (c *forwarder) reportDown(err error) {
 	c.queue.failReload()
-	c.refusing.Store(false)
 	isNews := c.bridge.stats.target.Down(err)
 	switch {
 	case !isNews:
@@ -445,7 +447,7 @@ func (c *forwarder) reportDown(err error) {
 		c.bridge.log.Info("idle bridge disconnected")
 	case c.broker == nil && IsPassing(err): // a target that publishes in this broker, as rules do
 		c.bridge.log.Warn("broker temporarily cannot accept message; it stays queued for retry", "err", err)
-	case c.isConnected():
+	case c.queue.connected.Load():
 		c.bridge.log.Warn("target connected, but some messages are not forwarded", "err", err)
 	case c.queue.discards:
 		c.bridge.log.Warn("target unreachable; discarding messages according to offline_queue", "err", err)
@@ -484,10 +486,7 @@ func (c *forwarder) close() {
 		case <-c.deadLetterLoopDone:
 		case <-ctx.Done():
 		}
-		c.mu.Lock()
-		s := c.session
-		c.mu.Unlock()
-		if s != nil {
+		if s := c.session.Load(); s != nil {
 			s.disconnectAndWait(ctx)
 		}
 		c.cancel()

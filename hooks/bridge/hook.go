@@ -97,7 +97,6 @@ type Bridge struct {
 	loops       loopDetector
 	looped      loopLog
 	deadLetters deadLetterQueue
-	streak      streak
 	persister   persister
 	priority    priority
 
@@ -131,6 +130,12 @@ func (b *Bridge) current() Options {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.options
+}
+
+func (b *Bridge) currentForwarder() *forwarder {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.forwarder
 }
 
 var (
@@ -196,9 +201,7 @@ func (b *Bridge) Change(o Options) error {
 	if b.collector == nil {
 		return errNotAdded
 	}
-	b.mu.Lock()
-	old := b.forwarder
-	b.mu.Unlock()
+	old := b.currentForwarder()
 	var onlineSince time.Time
 	if _, ok := o.Target.(OfflineTarget); ok && old != nil {
 		onlineSince = old.queue.beginReload()

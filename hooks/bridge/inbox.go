@@ -99,14 +99,6 @@ func (q *inbox) pushFront(first ...*inflight) {
 	copy(q.list[q.next:], first)
 }
 
-// merge adds messages, and restores the order of arrival.
-func (q *inbox) merge(more []*inflight) {
-	q.pushFront(more...)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	slices.SortFunc(q.list[q.next:], byArrival)
-}
-
 // all returns a copy of the queue. Those messages no longer expire in it.
 func (q *inbox) all() []*inflight {
 	q.mu.Lock()

@@ -3,15 +3,12 @@ package bridge
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -19,9 +16,8 @@ import (
 const (
 	// stateNotebook has a storedState for each bridge that has been paused or has had messages, by name.
 	stateNotebook = "bridges"
-	// destinationsNotebook, followed by a bridge's name, has the hashes in its blame.Record as keys.
+	// destinationsNotebook, followed by a bridge's name, was written by release 0.8, and is deleted.
 	destinationsNotebook = "destinations:"
-	maxNotes             = 5000 // in one commit
 	saveInterval         = 5 * time.Second
 	trafficInterval      = time.Minute
 	saveTimeout          = 10 * time.Second
@@ -51,9 +47,6 @@ type persister struct {
 	traffic  atomic.Pointer[traffic] // to be stored
 	paused   atomic.Bool             // by SetPaused
 	stop     func()                  // nil unless the state is being saved
-
-	destinations       blame.Record
-	storedDestinations *mqtt.Notebook // nil without a store
 
 	mu    sync.Mutex // held during a write
 	saved string     // the record in the store; "" if that is unknown
@@ -88,48 +81,10 @@ func (b *Bridge) restoreState(s *mqtt.Server) {
 		b.log.Warn("cannot read the bridge's stored state; it is not paused, and counts dropped messages from zero", "err", err)
 	}
 	p.traffic.Store(&p.earlier.traffic)
-	if err := p.loadDestinations(s, b.Name()); err != nil {
-		b.log.Warn("cannot read which topics have accepted messages; those for a missing or forbidden topic may be dead-lettered", "err", err)
-	}
 	if p.earlier.Paused {
 		p.paused.Store(true)
 		b.Pause()
 	}
-}
-
-func (p *persister) loadDestinations(s *mqtt.Server, name string) error {
-	if !p.notebook.Durable() {
-		return nil
-	}
-	var ids []uint64
-	p.storedDestinations = s.Notebook(destinationsNotebook + name)
-	err := p.storedDestinations.Range("", "", func(key string, _ []byte) bool {
-		if len(key) == 8 {
-			ids = append(ids, binary.BigEndian.Uint64([]byte(key)))
-		}
-		return true
-	})
-	p.destinations.Load(ids)
-	return err
-}
-
-func (p *persister) saveDestinations(ctx context.Context) error {
-	return p.destinations.Save(func(changes map[uint64]bool) error {
-		var notes []mqtt.Note
-		for id, added := range changes {
-			note := mqtt.Note{Key: string(binary.BigEndian.AppendUint64(nil, id))}
-			if added {
-				note.Value = []byte{1}
-			}
-			notes = append(notes, note)
-		}
-		for chunk := range slices.Chunk(notes, maxNotes) {
-			if err := p.storedDestinations.Write(ctx, chunk...); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 }
 
 // startSaving saves the state periodically, until stopSaving.
@@ -140,6 +95,10 @@ func (b *Bridge) startSaving() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var saving sync.WaitGroup
 	saving.Go(func() {
+		obsolete, isStored := b.server.Notebook(destinationsNotebook+b.Name()), false
+		if _ = obsolete.Range("", "", func(string, []byte) bool { isStored = true; return false }); isStored {
+			_ = obsolete.DeleteRange(ctx, "", "") // after an error, the next start tries again
+		}
 		for failing, countedAt := false, time.Now(); retry.Wait(ctx.Done(), saveInterval); {
 			if time.Since(countedAt) >= trafficInterval {
 				b.persister.traffic.Store(b.totalTraffic())
@@ -170,7 +129,7 @@ func (b *Bridge) stopSaving(removed bool) {
 	defer cancel()
 	var err error
 	if removed {
-		err = cmp.Or(p.write(ctx, b.Name(), func() storedState { return storedState{} }), p.storedDestinations.DeleteRange(ctx, "", ""))
+		err = p.write(ctx, b.Name(), func() storedState { return storedState{} })
 	} else {
 		p.traffic.Store(b.totalTraffic())
 		err = b.saveState(ctx)
@@ -204,9 +163,6 @@ func (b *Bridge) saveState(ctx context.Context) error {
 func (p *persister) write(ctx context.Context, name string, state func() storedState) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.saveDestinations(ctx); err != nil {
-		return err
-	}
 	record, err := json.Marshal(state())
 	if err != nil || string(record) == p.saved {
 		return err

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -73,6 +72,7 @@ func (c *forwarder) handleRecall() {
 	if !c.drain() {
 		return
 	}
+	defer c.haltRetries()
 	back := c.takeBack()
 	if len(back) == 0 {
 		return
@@ -195,7 +195,7 @@ func (t *investigation) markPoison() bool {
 	}
 	t.recovered()
 	t.poison.lastPoisonAt = time.Now()
-	t.finishHeld(u, err)
+	u.leaveLine(err)
 	t.refuse(a)
 	return true
 }
@@ -216,9 +216,8 @@ func (t *investigation) retry() bool {
 		return false
 	}
 	t.took = time.Since(began)
-	if r := blame.RefusalOf(u.err); r != nil {
+	if u.deferred.Load() {
 		t.recovered()
-		t.hold(u, r)
 		return false
 	}
 	if t.tries++; isRedelivered(u.err) {
@@ -250,7 +249,7 @@ func (c *forwarder) sendAlone(u *inflight) bool {
 // findProbe sends probes until one succeeds, and reports whether one did. If not, the target is treated as
 // down.
 func (t *investigation) findProbe() bool {
-	t.retryHeld() // there may be no other probes
+	t.addProbes(t.suspect) // there may be no other probes
 	began, waiting, isCautious := time.Now(), t.inbox.all(), mayBeDown(t.suspect.err)
 	var chosen []*inflight
 	switch {
@@ -267,9 +266,8 @@ func (t *investigation) findProbe() bool {
 		switch {
 		case !t.sendAlone(u):
 			return false
-		case blame.RefusalOf(u.err) != nil:
+		case u.deferred.Load():
 			t.inbox.remove(u)
-			t.hold(u, blame.RefusalOf(u.err))
 		case isRedelivered(u.err):
 			u.ensureProbe().failures++
 			failed = append(failed, u)
@@ -281,12 +279,9 @@ func (t *investigation) findProbe() bool {
 			return true
 		}
 	}
-	switch why := t.suspect.err; {
-	case errors.Is(why, errRefusesAll):
-		t.stallOnRefusals(why)
-	case len(failed) == 1 && !isCautious:
+	if why := t.suspect.err; len(failed) == 1 && !isCautious {
 		t.stall(fmt.Errorf("%w; the next message will show whether this is a poison message", why))
-	default:
+	} else {
 		t.stall(why)
 	}
 	isExhausted := len(failed) >= t.window || isCautious && 1+len(waiting) >= t.window
@@ -393,9 +388,6 @@ func orderMatters(a, b *Message) bool {
 // recovered stops treating the target as down.
 func (c *forwarder) recovered() {
 	if c.stalled.Load() && c.stalled.Swap(false) {
-		if c.refusing.Swap(false) {
-			c.bridge.log.Info("forwarding resumed after target rejected every message")
-		}
 		c.Up()
 	}
 }
@@ -412,8 +404,11 @@ func (c *forwarder) finishEarly(u *inflight) {
 	}
 	overtaken := u.probe.overtaken
 	u.probe.overtaken = nil
+	u.parts = partOutcomes{}
+	if slices.ContainsFunc(overtaken, func(x *inflight) bool { return x.deferred.Load() }) && u.holdBack(true) {
+		return
+	}
 	if slices.ContainsFunc(overtaken, func(x *inflight) bool { return x.accepted }) {
-		u.parts = partOutcomes{}
 		c.send(u)
 		return
 	}

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // stallTime is how long a reachable target may have messages without accepting or refusing one.
@@ -48,4 +51,36 @@ func (p *progress) finish(err error) {
 func (p *progress) stalledSince(reachableSince time.Time, busy bool) (since time.Time, stalled bool) {
 	deadline := max(time.Duration(p.waitingAt.Load()), reachableSince.Sub(p.start)) + stallTime
 	return p.start.Add(deadline), busy && p.now() >= int64(deadline) || p.isLosing() && p.expiredAt.Load() >= int64(deadline)
+}
+
+// refusals counts the messages that have been dead-lettered at once since the target last accepted one. Only Status uses it.
+type refusals struct {
+	count atomic.Int64
+	since atomic.Pointer[time.Time] // of the first
+}
+
+func (r *refusals) add() {
+	if r.count.Add(1) == 1 {
+		r.since.Store(new(time.Now()))
+	}
+}
+
+func (r *refusals) reset() {
+	if r.count.Load() != 0 { // a write for each message would be slow
+		r.count.Store(0)
+	}
+}
+
+// resetOnShortcut wraps o.Shortcut, so that a message that is delivered without being queued counts too.
+func (r *refusals) resetOnShortcut(o mqtt.CollectorOptions) mqtt.CollectorOptions {
+	if shortcut := o.Shortcut; shortcut != nil {
+		o.Shortcut = func(pk *packets.Publish, about *mqtt.Collected, publish func(*packets.Publish) error) bool {
+			done := shortcut(pk, about, publish)
+			if done {
+				r.reset()
+			}
+			return done
+		}
+	}
+	return o
 }

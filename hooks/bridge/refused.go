@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -17,13 +18,13 @@ import (
 type RefusedOptions struct {
 	// Tries is the minimum number of attempts before a message that fails with Suspect is dead-lettered;
 	// default 10, at least 2. A message that fails with context.DeadlineExceeded gets fewer, since each
-	// attempt delays all other messages for a long time.
+	// attempt delays all other messages for a long time. It is also how many of a destination's oldest messages are
+	// retried after Defer.
 	Tries int
 	// MaximumMessages and MaximumBytes limit the dead-letter queue, which is in the server's Store if it has
-	// one, and otherwise in memory. Nothing is evicted: while it is full, the next rejected message stays queued
-	// and blocks the bridge, unless it is Malformed and was published at QoS 0. By default, dead letters share the
-	// space of the bridge's queue, and beyond 10,000 of them or 64 MiB, a target that rejects everything blocks the
-	// bridge. A negative MaximumMessages disables the dead-letter queue.
+	// one, and otherwise in memory. Nothing is evicted: while it is full, a rejected message waits
+	// as with Defer, unless it is Malformed and was published at QoS 0. By default, dead letters share the
+	// space of the bridge's queue. A negative MaximumMessages disables the dead-letter queue.
 	MaximumMessages int
 	MaximumBytes    int64
 	// Topic, if not empty, also receives each dead letter, as Message.JSON plus the fields "bridge",
@@ -86,7 +87,8 @@ func (b *Bridge) Refused(from uint64, f func(*Refused) bool) error {
 
 // SendAgain moves the dead letters with the given IDs, or all of them if no ID is given, to the end of the
 // bridge's queue. It returns how many it moved, even on error. A message that is rejected again gets a new
-// ID, and one whose Message Expiry Interval has passed is counted as expired. See NamedPart for bridges with
+// ID, and one whose Message Expiry Interval has passed is counted as expired. One loses its Retain flag if its topic's
+// retained message has changed. See NamedPart for bridges with
 // several targets.
 func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 	if resend := b.deadLetters.resend; resend != nil {
@@ -95,7 +97,7 @@ func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 	if b.collector == nil {
 		return 0, errNotAdded
 	}
-	defer b.endStreakIfEmpty()
+	defer b.resetRefusalsIfEmpty()
 	n, err := b.deadLetters.remove(ctx, ids, func(record []byte) error {
 		r, err := decodeRefused(record)
 		if err != nil {
@@ -111,10 +113,22 @@ func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 		if !r.delivered.has(resentMark) {
 			r.delivered = r.delivered.with(resentMark)
 		}
+		r.Message.Retain = r.Message.Retain && b.isStillRetained(r.Message)
 		return b.enqueue(r.Message, r.delivered)
 	})
 	b.stats.resent.Add(int64(n))
 	return n, err
+}
+
+// isStillRetained reports whether a message with the Retain flag still has its topic's current value.
+func (b *Bridge) isStillRetained(m *Message) bool {
+	current, ok := b.server.RetainedMessage(m.Topic)
+	if !ok {
+		return len(m.Payload) == 0
+	}
+	o := b.current()
+	isDerived := o.Queue.Choose != nil || len(o.Filters) == 0 // its payload may differ from the published one
+	return bytes.Equal(current.Payload, m.Payload) || isDerived && current.PublishedAt.Sub(m.At).Abs() < time.Millisecond
 }
 
 // DeleteRefused deletes the dead letters with the given IDs, or all of them if no ID is given. It returns how
@@ -123,8 +137,15 @@ func (b *Bridge) DeleteRefused(ctx context.Context, ids ...uint64) (int, error) 
 	if b.deadLetters.notebook == nil {
 		return 0, errNotAdded
 	}
-	defer b.endStreakIfEmpty()
+	defer b.resetRefusalsIfEmpty()
 	return b.deadLetters.remove(ctx, ids, nil)
+}
+
+// resetRefusalsIfEmpty gives the target a new start once all dead letters have been deleted or resent.
+func (b *Bridge) resetRefusalsIfEmpty() {
+	if t := b.deadLetters.totals.Load(); t != nil && t.messages == 0 {
+		b.stats.refusals.reset()
+	}
 }
 
 // age subtracts whole seconds from the Message Expiry Interval [MQTT-3.3.2-6], and reports whether the

@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -403,4 +404,44 @@ func TestRefusedMessagesFillTheWindowOnFullDisk(t *testing.T) {
 			t.Errorf("afterwards it says %+v", st)
 		}
 	})
+}
+
+func TestResentMessageDoesNotReplaceANewerValue(t *testing.T) {
+	t.Parallel()
+	for name, queue := range map[string]mqtt.CollectorOptions{
+		"bridge": {},
+		"rule": {Choose: func(pk *packets.Publish, _ *mqtt.Collected) [][]byte {
+			return [][]byte{bytes.ToUpper(pk.Payload)}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				to := refusing()
+				b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: to, Queue: queue})
+				c := dial(t, mqtttest.NewServer(t, b), "device")
+				publish := func(all ...string) {
+					for _, message := range all {
+						topic, payload, _ := strings.Cut(message, "=")
+						c.Publish(topic, payload, 1, true)
+						pass(time.Second)
+					}
+				}
+				publish("same=a", "changed=a", "deleted=a", "cleared=", "set=")
+				to.accept()
+				publish("changed=b", "deleted=", "set=b")
+				if _, err := b.SendAgain(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				var retained []string
+				for _, m := range to.messages()[8:] {
+					if m.Retain {
+						retained = append(retained, m.Topic)
+					}
+				}
+				if !slices.Equal(retained, []string{"same", "cleared"}) {
+					t.Errorf("resent with Retain: %q", retained)
+				}
+			})
+		})
+	}
 }

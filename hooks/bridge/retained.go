@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -18,12 +19,10 @@ func (q *queueControl) ObserveRetained(f func(topic string, payload []byte, at t
 // The count may be too high, so the barrier may pass late, but never early.
 func (q *queueControl) Barrier() (passed func() bool) {
 	var counted *session
-	var end uint64
+	var end, lastDeferred uint64
 	c := q.forwarder
 	return func() bool {
-		c.mu.Lock()
-		s := c.session
-		c.mu.Unlock()
+		s := c.session.Load()
 		info, ok := q.bridge.collector.Session()
 		if s == nil || !ok {
 			return false
@@ -31,9 +30,14 @@ func (q *queueControl) Barrier() (passed func() bool) {
 		waiting := info.Queued + info.Inflight
 		first, next := s.oldest.span()
 		if s != counted {
-			counted, end = s, next+uint64(waiting)
+			counted, end, lastDeferred = s, next+uint64(waiting), 0
 		}
-		return waiting == 0 || first >= end
+		if waiting == 0 || first < end {
+			return waiting == 0
+		}
+		deferred := s.deferrals.queue.Usage() // each of the messages has now left the queue, or is among these
+		lastDeferred = cmp.Or(lastDeferred, deferred.Last)
+		return deferred.Messages == 0 && deferred.IsCurrent || deferred.First > lastDeferred
 	}
 }
 

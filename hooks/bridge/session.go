@@ -14,8 +14,7 @@ import (
 // session is the client side of a connection to the bridge's session in the broker. It uses MQTT 5.0,
 // receives durable messages at QoS 1, and acknowledges them in any order.
 type session struct {
-	held     heldMessages
-	arrivals uint64 // how many messages have been read
+	deferrals deferrals
 
 	conn    net.Conn
 	reader  *packets.Reader
@@ -127,14 +126,11 @@ func (s *session) queue(f func([]byte) []byte) (waiting int) {
 		return 0
 	}
 	s.out = f(s.out)
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	notify(s.wake)
 	return len(s.out)
 }
 
-// acknowledge sends the PUBACK for a message, with the target's Reason Code if the message was rejected.
+// acknowledge removes a message from the queue, with the target's Reason Code if the message was rejected.
 func (s *session) acknowledge(u *inflight, err error) {
 	code := packets.CodeOf(err)
 	if err != nil && !code.Failed() { // such as that of a normal DISCONNECT
@@ -142,6 +138,10 @@ func (s *session) acknowledge(u *inflight, err error) {
 	}
 	if u.expired { // see mqtt.CollectorOptions.ToBroker
 		code = packets.CodeNoMatchingSubscribers
+	}
+	if u.id == 0 {
+		s.deferrals.queue.Complete(u.retry.Position, code)
+		return
 	}
 	s.oldest.end(u.seq)
 	s.queue(func(b []byte) []byte { return packets.AppendAck(b, packets.TypePuback, packets.V5, u.id, code) })

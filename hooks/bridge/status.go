@@ -15,7 +15,8 @@ type Status struct {
 	Connected bool
 	Since     time.Time
 	Paused    bool
-	// Degraded reports that Connected is false although a connection is open, as after a refused subscription.
+	// Degraded reports that Connected is false although a connection is open, as after a refused subscription, or while
+	// messages wait for a destination.
 	Degraded bool
 	// RetainedSync reports whether retained messages are kept equal on both brokers: "on", "partial" or "off". It is ""
 	// unless the target is an MQTT broker and has been connected.
@@ -49,12 +50,8 @@ type Status struct {
 	// TotalForwarded, TotalReceived and TotalResent include them too. The last counts the dead letters that SendAgain has
 	// requeued, which TotalDropped still includes.
 	TotalForwarded, TotalReceived, TotalResent int64
-	// RefusedInRow counts the messages that the target has refused since it last accepted one, or since all
-	// refused messages were deleted or resent. RefusingSince is when it refused the first of them.
-	RefusedInRow  int64
-	RefusingSince time.Time
-	// Refusing reports that the target refuses every message: three or more in a row for a minute, or so many
-	// that the dead-letter queue is full. LastError has the target's response.
+	// Refusing reports that three or more messages in a row have been dead-lettered at once (see Refuse), and that the
+	// target has accepted none for a minute. It ends when all dead letters are deleted or resent. LastError has the response.
 	Refusing bool
 	// EmptyPlaceholders are the placeholders in the target's templates that have never had a value; see Template.EmptyPlaceholders.
 	EmptyPlaceholders []string
@@ -64,6 +61,8 @@ type Status struct {
 	Waiting, UnderWay int
 	WaitingBytes      int64
 	Oldest            time.Time
+	// Deferred is how many of them wait for a destination that the target has refused; see Bridge.Deferred.
+	Deferred int
 	// WaitingMaximum and WaitingBytesMaximum are the limits of the queue at the moment.
 	WaitingMaximum      int
 	WaitingBytesMaximum int64
@@ -78,7 +77,8 @@ type stats struct {
 	looped                                atomic.Int64 // messages that had already crossed the bridge
 	transfers                             atomic.Int64 // calls of ReportTransfer
 
-	target retry.State
+	target   retry.State
+	refusals refusals
 }
 
 // Status returns the bridge's current state and counters.
@@ -101,8 +101,9 @@ func (b *Bridge) Status() Status {
 	if b.collector == nil {
 		return st
 	}
-	st.RefusedInRow, st.RefusingSince = b.streak.status()
-	st.Refusing = c != nil && c.refusing.Load() || st.RefusedInRow >= refusingCount && time.Since(st.RefusingSince) >= refusingTime
+	if since := f.refusals.since.Load(); since != nil {
+		st.Refusing = f.refusals.count.Load() >= 3 && time.Since(*since) >= stallTime
+	}
 	st.Discarded = b.deadLetters.discarded.Load()
 	total := b.currentState()
 	st.Dropped, st.TotalDropped, st.TotalDiscarded = b.dropped(), total.Dropped, total.Discarded
@@ -114,7 +115,11 @@ func (b *Bridge) Status() Status {
 	}
 	if c != nil {
 		st.EmptyPlaceholders = c.emptyPlaceholders()
-		st.Oldest, st.Degraded = c.oldest(), !st.Connected && c.isConnected()
+		st.Degraded = !st.Connected && c.queue.connected.Load()
+		if s := c.session.Load(); s != nil {
+			st.Oldest = s.oldest.at()
+			s.deferrals.addToStatus(&st)
+		}
 		if state := c.queue.syncState.Load(); state != nil {
 			st.RetainedSync = *state
 		}
@@ -137,14 +142,4 @@ func (b *Bridge) dropped() map[string]int64 {
 		}
 	}
 	return dropped
-}
-
-// oldest returns the arrival time of the oldest unfinished message.
-func (c *forwarder) oldest() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.session == nil {
-		return time.Time{}
-	}
-	return c.session.oldest.at()
 }

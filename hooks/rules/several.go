@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -103,9 +102,6 @@ type partLink struct {
 
 // Lease implements lease.Holder.
 func (l *partLink) Lease() lease.Check { return lease.Of(l.link) }
-
-// Destinations implements blame.Holder.
-func (l *partLink) Destinations() *blame.Record { return blame.Of(l.link) }
 
 // Up marks the target as up; the group is up when all its targets are.
 func (l *partLink) Up() { l.set(nil) }

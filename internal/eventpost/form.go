@@ -63,14 +63,14 @@ func (s *Sender) applyResults(a *response, r *Request, events []Event) (remainin
 		return events
 	}
 	for i, result := range results {
-		v := verdictOf(result.Status)
+		v := s.verdictOf(result.Status)
 		if v == accepted {
 			events[i].Done(nil)
 			continue
 		}
 		err := fmt.Errorf("the result for this message has status %d: %s", result.Status, s.excerpt(r, []byte(result.Reason)))
 		if v == rejected {
-			events[i].Done(fmt.Errorf("request to %s: %w", s.address, err))
+			events[i].Done(s.refusal(&response{status: result.Status, err: err}))
 		} else if remaining = append(remaining, events[i]); len(remaining) == 1 {
 			a.status, a.err = result.Status, err
 		}

@@ -1,9 +1,6 @@
 package eventpost
 
-import (
-	"context"
-	"fmt"
-)
+import "context"
 
 // Post sends a custom body once, signed like a batch. It returns nil if the receiver accepted it. refused means that the
 // receiver objects to this body, so that sending it again is pointless.
@@ -11,8 +8,5 @@ func (s *Sender) Post(ctx context.Context, contentType string, body []byte) (ref
 	r := s.webhookRequest(body)
 	r.Header.Set("Content-Type", contentType)
 	a := s.post(ctx, r)
-	if a.err != nil && len(a.body) > 0 {
-		a.err = fmt.Errorf("%w: %s", a.err, s.excerpt(r, a.body))
-	}
 	return verdictOf(a.status) == rejected, a.err
 }

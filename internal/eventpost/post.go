@@ -70,10 +70,10 @@ func (s *Sender) post(ctx context.Context, r *Request) response {
 	}
 	if s.options.Form == nil {
 		a.body, _ = io.ReadAll(io.LimitReader(resp.Body, maxDrainBytes)) // the status decides; the body only explains it
-		return a
+	} else {
+		a.body, _ = io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes)) // a longer body is truncated
+		a.retryAfter = max(a.retryAfter, min(s.options.Form.Wait(a.body), maxRetryAfter))
 	}
-	a.body, _ = io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes)) // a longer body is truncated
-	a.retryAfter = max(a.retryAfter, min(s.options.Form.Wait(a.body), maxRetryAfter))
 	if a.err != nil && len(a.body) > 0 {
 		a.err = fmt.Errorf("%w: %s", a.err, s.excerpt(r, a.body))
 	}

@@ -14,7 +14,7 @@ type response struct {
 	status     int           // 0 if there was no response
 	retryAfter time.Duration // how long the receiver asks us to wait
 	err        error         // nil if the receiver accepted the batch
-	body       []byte        // only for a Form
+	body       []byte        // its beginning, except for a Form
 	hungUp     bool          // connected, but the connection closed without a response
 	timedOut   bool          // connected, but no response arrived in time
 }
@@ -71,14 +71,30 @@ func (s *Sender) classify(ctx context.Context, a *response) verdict {
 		return unavailable
 	}
 	if s.options.Form != nil || !mayBeMisconfigured(a.status) {
-		return verdictOf(a.status)
+		return s.verdictOf(a.status)
 	}
 	empty := s.post(ctx, s.webhookRequest([]byte(`{"events":[]}`)))
 	a.retryAfter = max(a.retryAfter, empty.retryAfter)
 	if mayBeMisconfigured(empty.status) || verdictOf(empty.status) == unavailable {
 		return unavailable
 	}
-	return failed
+	return s.verdictOf(a.status)
+}
+
+// verdictOf adds the status codes that Options.Refused covers.
+func (s *Sender) verdictOf(status int) verdict {
+	if s.options.Refused != nil && (status == http.StatusForbidden || status == http.StatusNotFound) {
+		return rejected
+	}
+	return verdictOf(status)
+}
+
+// refusal returns the error for a rejected event.
+func (s *Sender) refusal(a *response) error {
+	if s.options.Refused == nil {
+		return s.explain(a)
+	}
+	return s.options.Refused(a.status, s.explain(a))
 }
 
 // ErrLogin is matched by the errors of a Client that could not log in. They include their own remedy.

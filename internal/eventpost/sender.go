@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/hosts"
@@ -19,7 +20,11 @@ import (
 type Event struct {
 	Notice any         // is encoded as JSON, or is the input for a Form's request
 	Done   func(error) // gets the final outcome: nil if the receiver has the event, else why it never will
+	// Withdraw, if not nil, is called before each request. True means that the event has had its outcome, and is left out.
+	Withdraw func() bool
 }
+
+func (e Event) isWithdrawn() bool { return e.Withdraw != nil && e.Withdraw() }
 
 // Link is notified of the receiver's state whenever it is known, even if it has not changed.
 type Link interface {
@@ -44,6 +49,9 @@ type Options struct {
 	Suspect func(error) error
 	// SuspectOrAway, if not nil, is like Suspect for 502, 504, and timeouts.
 	SuspectOrAway func(error) error
+	// Refused, if not nil, marks the error of an event that the receiver refuses when it is posted alone: for its content, or
+	// with 403 or 404. Deliver continues with the others.
+	Refused func(status int, err error) error
 	// Form, if not nil, replaces the webhook format. URL then only names the receiver.
 	Form Form
 	// Pause is the initial retry backoff; 0 means 500 ms. It doubles up to ten seconds.
@@ -107,6 +115,9 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 	}
 
 	for failures := 0; ; {
+		if events = slices.DeleteFunc(events, Event.isWithdrawn); len(events) == 0 {
+			return true
+		}
 		request, err := s.request(events)
 		if err != nil { // a date beyond the year 9999
 			return s.bisect(ctx, link, events, err)
@@ -126,7 +137,7 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 			return true
 		case rejected:
 			link.Up()
-			return s.bisect(ctx, link, events, fmt.Errorf("request to %s: %w", s.address, resp.err))
+			return s.bisect(ctx, link, events, s.refusal(&resp))
 		case failed:
 			if len(events) == 1 && s.options.Suspect != nil {
 				recovery.Discard() // the bridge backs off

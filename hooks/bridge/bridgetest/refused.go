@@ -16,7 +16,7 @@ const refusedTimeout = time.Minute
 // AmongRefused tests dead-lettering. It forwards a Load through a bridge to a target that is not open yet, at
 // QoS 1 and on the topics prefix + ClientID. For each function in spoil it mixes in one more message, which
 // the function must alter so that the target rejects it. The test fails unless the target finishes within a
-// minute and exactly these messages are dead-lettered. AmongRefused returns the dead letters. Use Arrivals to
+// minute and exactly these messages are dead-lettered, or wait for their destination. AmongRefused returns them. Use Arrivals to
 // verify what the remote system received.
 func (l Load) AmongRefused(t *testing.T, target bridge.Target, prefix string, spoil ...func(*packets.Publish)) (refused []*bridge.Refused) {
 	t.Helper()
@@ -29,16 +29,18 @@ func (l Load) AmongRefused(t *testing.T, target bridge.Target, prefix string, sp
 	b.Resume()
 	again, late := time.NewTicker(10*time.Millisecond), time.After(refusedTimeout)
 	defer again.Stop()
-	for b.Status().Waiting > 0 {
+	for st := b.Status(); st.Waiting > 0 && (!st.Degraded || st.Waiting > st.Deferred || st.Waiting+st.Refused > len(spoil)); st = b.Status() {
 		select {
 		case <-again.C:
 		case <-late:
 			t.Fatalf("after %v the bridge says %+v", refusedTimeout, b.Status())
 		}
 	}
-	if err := b.Refused(0, func(r *bridge.Refused) bool { refused = append(refused, r); return true }); err != nil {
+	add := func(r *bridge.Refused) bool { refused = append(refused, r); return true }
+	if err := b.Refused(0, add); err != nil {
 		t.Fatal(err)
 	}
+	b.Deferred(0, add)
 	if st := b.Status(); len(refused) != len(spoil) || st.Forwarded != int64(l.Devices*l.Messages) {
 		t.Fatalf("%d messages are put aside, want %d; the bridge says %+v", len(refused), len(spoil), st)
 	}

@@ -91,14 +91,22 @@ func TestForbiddenTopicDoesNotDelayOthers(t *testing.T) {
 	})
 }
 
-// A broker does not answer QoS 0, so such a message does not show that other topics work.
-func TestQoS0MessageIsNoProofThatOtherTopicsWork(t *testing.T) {
+// A broker does not answer QoS 0, so such a message does not show that its topic works.
+func TestQoS0MessageIsNoProof(t *testing.T) {
 	withRefusals(t, func(s *site, forbid func(func(*packets.Publish) bool), expect func(int, int)) {
-		forbid(func(*packets.Publish) bool { return true })
-		s.send("out/new", "1", 1)
-		s.send("out/b", "1", 0)
+		forbid(isTopicA)
+		s.bridge.Pause() // so that both are in flight
+		s.send("out/a", "1", 1)
+		s.send("out/a", "2", 0)
+		s.bridge.Resume()
 		wait(time.Minute)
-		expect(1, 0)
+		queued := s.bridge.Status().Waiting // the second may have been written before the refusal
+		s.send("out/a", "3", 0)
+		wait(time.Minute)
+		expect(max(queued, 1)+1, 0)
+		forbid(func(*packets.Publish) bool { return false })
+		wait(time.Minute)
+		expect(0, 0)
 	})
 }
 
@@ -113,7 +121,7 @@ func TestForbiddenTopicDoesNotFillTheWindow(t *testing.T) {
 		}
 		s.send("out/b", "2", 1)
 		wait(5 * time.Second)
-		if st := s.bridge.Status(); st.Waiting == 0 || st.Refused == 0 || st.Waiting+st.Refused != messages {
+		if st := s.bridge.Status(); st.Waiting != messages || st.Deferred != messages || st.Refused != 0 {
 			t.Errorf("%+v", st)
 		}
 	})

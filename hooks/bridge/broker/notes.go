@@ -52,6 +52,8 @@ type syncState struct {
 	NeedsEcho bool        `json:"needs_echo,omitempty"` // a two-way message was sent in a session that may not echo
 	Replays   []replay    `json:"replays,omitempty"`    // see leftover.go
 
+	SentTopics []sentTopic `json:"sent_topics,omitempty"` // see former.go
+
 	OutboundRestored bool `json:"outbound_restored,omitempty"` // Lost applies only to the two-way values; see restoreOutbound
 
 	// See topology.go.
@@ -139,7 +141,7 @@ func (t *Target) loadNotes() error {
 			s.RecordedSince = time.Now().UnixMilli()
 		}
 		s.Remapped = append(s.Remapped, remappings(s.Outbound, outbound)...)
-		s.Inbound, s.Outbound = inbound.String(), outbound
+		s.Inbound, s.Outbound, s.SentTopics = inbound.String(), outbound, t.recordSentTopics(s.SentTopics)
 	})
 	for _, r := range state.Replays {
 		r.Counts = maps.Clone(r.Counts)

@@ -121,10 +121,8 @@ func TestRefusedMessages(t *testing.T) {
 	}
 	link.AwaitUp(t)
 	c.Send(&packets.Puback{PacketID: second.PacketID, Code: packets.ErrNotAuthorized})
-	expect(t, mqtttest.Expect[*packets.Publish](c), "1", 1, false) // its topic has worked, so it waits for a repair
-	c.Send(&packets.Puback{PacketID: second.PacketID, Code: packets.ErrPayloadFormatInvalid})
-	if err := next(t, results); !errors.Is(err, packets.ErrPayloadFormatInvalid) {
-		t.Errorf("a message that is not valid: %v", err)
+	if err := next(t, results); !errors.Is(err, packets.ErrNotAuthorized) || !bridge.IsDeferred(err) {
+		t.Errorf("a message that is not authorized: %v", err)
 	}
 }
 
@@ -143,7 +141,7 @@ func TestReasonCodes(t *testing.T) {
 	c.Send(new(packets.Connack))
 	for code, isSuspect := range map[packets.Code]bool{
 		packets.ErrUnspecified: true, packets.ErrImplementationSpecific: true, 0xFE: true,
-		packets.ErrPacketTooLarge: false, packets.ErrTopicNameInvalid: false,
+		packets.ErrPacketTooLarge: false, packets.ErrTopicNameInvalid: false, packets.ErrPayloadFormatInvalid: false,
 	} {
 		results := send(t, target, messages("a", 1, 1)...)
 		id := mqtttest.Expect[*packets.Publish](c).PacketID

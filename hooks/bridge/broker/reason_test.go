@@ -17,7 +17,7 @@ func TestDeadLetterIsCountedWithTheRemoteReason(t *testing.T) {
 		s.watch(func(pk packets.Packet, _ bool) bool {
 			switch pk := pk.(type) {
 			case *packets.Publish:
-				forbidden.Store(pk.PacketID, pk.Topic == "out/0")
+				forbidden.Store(pk.PacketID, string(pk.Payload) == "bad")
 			case *packets.Puback:
 				if is, _ := forbidden.Load(pk.PacketID); is == true {
 					pk.Code = packets.ErrNotAuthorized
@@ -25,8 +25,8 @@ func TestDeadLetterIsCountedWithTheRemoteReason(t *testing.T) {
 			}
 			return true
 		})
-		s.send("out/0", "a", 1)
-		s.send("out/1", "a", 1) // shows that the first message is at fault
+		s.send("out/0", "bad", 1)
+		s.send("out/0", "good", 1) // shows that the first message is at fault
 		wait(time.Second)
 		if got := s.server.Load().Stats().Refused; len(got) != 1 || got[packets.ErrNotAuthorized.String()] != 1 {
 			t.Errorf("the refusals are %v", got)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -121,6 +120,7 @@ func (t *Target) trackSent(c *conn, f *outbound, pk *packets.Publish) {
 		c.addUnacked(f, pk.QoS)
 		return
 	}
+	f.message.SetUnconfirmed()
 	isFirst := c.qos0Ping == 0
 	if isFirst {
 		c.qos0Ping = c.pingreqs + 1
@@ -155,7 +155,7 @@ func (c *conn) removeUnacked(f *outbound) {
 func (t *Target) packet(c *conn, f *outbound) packets.Publish {
 	m := f.message
 	pk := packets.Publish{Topic: f.topic, Payload: m.Payload, QoS: min(m.QoS, f.qos, c.qos), Retain: m.Retain && c.retain && !f.outdated}
-	if f.risky {
+	if f.risky || m.Retried() {
 		pk.QoS = max(pk.QoS, min(1, c.qos))
 	}
 	if pk.QoS > 0 {
@@ -206,8 +206,7 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 		return
 	}
 	c.removeUnacked(f)
-	verdict := t.judgeAck(f, code)
-	if code.Failed() && verdict == blame.Outage {
+	if code == packets.ErrQuotaExceeded || code == packets.ErrMessageRateTooHigh || code == packets.ErrServerBusy {
 		t.outbox.retry(f)
 		c.full, c.fullReported = true, true
 		c.wakeUp()
@@ -231,31 +230,21 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 	if recovered {
 		t.reportHealth()
 	}
-	switch {
-	case !code.Failed():
-		t.remoteTopics.Accepted(f.topic, f.message)
-		f.done(nil)
-	case verdict == blame.MessageFault:
-		f.done(bridge.Refuse(&client.RejectedError{Code: code, Reason: reason}))
-	case verdict == blame.Hold:
-		err := fmt.Errorf("topic %q: %w", f.topic, &client.RejectedError{Code: code, Reason: reason})
-		f.done(bridge.Suspect(t.remoteTopics.Refusal(f.topic, err)))
-	default:
-		f.done(bridge.Suspect(&client.RejectedError{Code: code, Reason: reason}))
-	}
+	f.done(ackResult(f.topic, code, reason))
 }
 
-// judgeAck returns whose fault the reason code of a rejection is. Most may have any cause, such as a failing store.
-func (t *Target) judgeAck(f *outbound, code packets.Code) blame.Verdict {
-	switch code {
-	case packets.ErrQuotaExceeded, packets.ErrMessageRateTooHigh, packets.ErrServerBusy:
-		return blame.Outage
+// ackResult returns the result for the reason code of an acknowledgment. Most may have any cause, such as a failing store.
+func ackResult(topic string, code packets.Code, reason string) error {
+	if !code.Failed() {
+		return nil
+	}
+	switch err := (&client.RejectedError{Code: code, Reason: reason}); code {
 	case packets.ErrTopicNameInvalid, packets.ErrPayloadFormatInvalid, packets.ErrPacketTooLarge:
-		return blame.MessageFault
+		return bridge.Refuse(err)
 	case packets.ErrNotAuthorized: // for the topic, or for the message's content
-		return t.remoteTopics.Judge(f.topic)
+		return bridge.Defer(fmt.Errorf("topic %.200q: %w", topic, err))
 	default:
-		return blame.Unclear
+		return bridge.Suspect(err)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/packets"
@@ -63,7 +62,7 @@ type Target struct {
 
 	carriedOver []*packets.Publish // the QoS 0 messages that compareAddresses has left for the next connection's reader
 
-	remoteTopics *blame.Destinations
+	formerOut []mapping // see former.go; set by Open
 
 	// See replacement.go. These change only while no connection is read.
 	neverConnected bool
@@ -136,8 +135,7 @@ func (t *Target) Filters() []string {
 
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
-	t.link, t.remoteTopics = link, blame.New(link, t.o.URLs...)
-	t.remoteTopics.ByContent = true
+	t.link = link
 	ctx, stop := context.WithCancel(context.Background())
 	t.stop = stop
 	if t.queue != nil {
@@ -167,12 +165,8 @@ func (t *Target) send(m *bridge.Message, fromLane bool, done func(error)) {
 		t.mu.Unlock()
 		return
 	}
-	p, topic := find(t.out, m.Topic)
-	if err := t.remoteTopics.Behind(topic, m); err != nil && t.outbox.parked[m] == nil {
-		t.mu.Unlock()
-		done(err) // before the next message, so that it cannot overtake this one
-		return
-	}
+	p, topic := t.findQueued(m.Topic)
+	m.SetDestination(topic)
 	defer t.mu.Unlock()
 	switch {
 	case m.Recalled():

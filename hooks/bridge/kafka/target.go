@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/blame"
 )
 
 // Records are produced asynchronously with an idempotent producer, and normally complete in the client's
@@ -37,7 +36,6 @@ type Target struct {
 	linger       time.Duration
 
 	link        bridge.Link
-	topics      *blame.Destinations
 	client      atomic.Pointer[kgo.Client]
 	dials       dials
 	mayProduce  bool            // see checkProducer; owned by run
@@ -98,9 +96,6 @@ func New(o Options) (*Target, error) {
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	t.link = link
-	if _, fixed := t.encoder.topic.Constant(); !fixed {
-		t.topics = blame.New(link, t.brokers...)
-	}
 	client, err := t.newClient()
 	if err != nil {
 		return fmt.Errorf("kafka: %w", err)
@@ -121,10 +116,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 		done(bridge.Malformed(fmt.Errorf("kafka: %w", err)))
 		return
 	}
-	if err := t.topics.Behind(record.Topic, m); err != nil {
-		done(err)
-		return
-	}
+	m.SetDestination(record.Topic)
 	s := &outbound{message: m, record: record, done: done}
 	t.mu.Lock()
 	for t.holding && !t.closed {
@@ -185,14 +177,11 @@ func (t *Target) produce(ctx context.Context, s *outbound) {
 // outcome is called by the client for one record at a time, in order within a
 // partition.
 func (t *Target) outcome(s *outbound, err error) {
-	if err == nil {
-		t.topics.Accepted(s.record.Topic, s.message)
-	}
 	err = t.classify(s, err)
 	if t.holdForResend(s, err) {
 		return
 	}
-	s.done(bridge.Refuse(err))
+	s.done(err)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.finishLocked(s)
@@ -228,7 +217,7 @@ func (t *Target) holdForResend(s *outbound, err error) bool {
 		t.finishLocked(s)
 		return true
 	}
-	if _, final := errors.AsType[*permanentError](err); final || err == nil && len(t.failedKeys) == 0 {
+	if bridge.IsDeferred(err) || errors.Is(err, kerr.InvalidTopicException) || err == nil && len(t.failedKeys) == 0 {
 		return false
 	}
 	at := orderKey{s.record.Topic, string(s.record.Key)}
@@ -251,12 +240,7 @@ func (t *Target) holdForResend(s *outbound, err error) bool {
 	return true
 }
 
-// permanentError is the error for a record that the target does not resend.
-type permanentError struct{ error }
-
-func (r *permanentError) Unwrap() error { return r.error }
-
-// classify wraps an error in permanentError if it is one.
+// classify marks the error of a record that the target does not resend.
 func (t *Target) classify(s *outbound, err error) error {
 	if err == nil {
 		return nil
@@ -266,15 +250,12 @@ func (t *Target) classify(s *outbound, err error) error {
 		defer t.mu.Unlock()
 		return cmp.Or(t.replaced, err)
 	}
-	verdict := blame.Outage
-	if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
-		verdict = t.topics.Judge(s.record.Topic)
-	}
+	_, isFixed := t.encoder.topic.Constant() // then all messages fail, which is an outage
 	switch {
-	case verdict == blame.MessageFault, errors.Is(err, kerr.InvalidTopicException):
-		return &permanentError{t.explain(s.record.Topic, err)}
-	case verdict == blame.Hold:
-		return &permanentError{bridge.Suspect(t.topics.Refusal(s.record.Topic, t.explain(s.record.Topic, err)))}
+	case errors.Is(err, kerr.InvalidTopicException):
+		return bridge.Refuse(t.explain(s.record.Topic, err))
+	case !isFixed && (errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed)):
+		return bridge.Missing(t.explain(s.record.Topic, err))
 	}
 	return err
 }

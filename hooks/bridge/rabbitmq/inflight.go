@@ -13,7 +13,6 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/blame"
 )
 
 // maxInflight is how many messages may be published and not confirmed. RabbitMQ writes
@@ -135,10 +134,6 @@ func (t *Target) publish(c *connection) {
 			s.done(bridge.ErrExpired)
 			continue
 		}
-		if err := t.keys.Behind(s.key, s.message); err != nil {
-			s.done(err)
-			continue
-		}
 		if limit := c.amqp.Config.FrameSize - frameReserve; limit > 0 && s.headerSize > limit {
 			s.done(fmt.Errorf("rabbitmq: the properties of %d bytes exceed the %d bytes that RabbitMQ's frame_max allows", s.headerSize, limit))
 			continue
@@ -179,23 +174,24 @@ func (t *Target) handleConfirm(c *connection) {
 		if s.risky {
 			t.forgetRefusal(s)
 		}
-		t.keys.Accepted(s.key, s.message)
 		s.done(nil)
 		t.accepted()
 	}
 }
 
 func (t *Target) handleUnrouted(s *outbound, err error) {
-	switch t.keys.Judge(s.key) {
-	case blame.MessageFault:
-		s.done(t.explain(err))
-		t.accepted()
-	case blame.Hold:
-		s.done(bridge.Suspect(t.keys.Refusal(s.key, t.explain(err))))
-		t.accepted()
-	case blame.Outage, blame.Unclear:
+	if t.hasFixedKey() {
 		t.publishAgain(s, err)
+		return
 	}
+	s.done(bridge.Missing(t.explain(err)))
+	t.accepted()
+}
+
+// hasFixedKey reports whether all messages have one routing key, whose refusal is then an outage.
+func (t *Target) hasFixedKey() bool {
+	_, isFixed := t.encoder.key.Constant()
+	return isFixed
 }
 
 // publishAgain keeps a message that RabbitMQ cannot accept now, through no fault of the message.
@@ -268,20 +264,15 @@ func (t *Target) isolate(err error) bool {
 	if t.markRisky(refusal.Reason); len(t.pending) > 1 {
 		return true
 	}
-	s, verdict := t.pending[0], blame.MessageFault
-	if isForbiddenKey(refusal) {
-		verdict = t.keys.Judge(s.key)
-	}
-	switch verdict {
-	case blame.Outage, blame.Unclear:
+	switch {
+	case !isForbiddenKey(refusal):
+		t.pending[0].done(bridge.Refuse(t.explain(err)))
+	case t.hasFixedKey():
 		return false
-	case blame.Hold:
-		s.done(bridge.Suspect(t.keys.Refusal(s.key, t.explain(err))))
-		t.pending = nil
-	case blame.MessageFault:
-		s.done(bridge.Refuse(t.explain(err)))
-		t.pending = nil
+	default:
+		t.pending[0].done(bridge.Missing(t.explain(err)))
 	}
+	t.pending = nil
 	return true
 }
 

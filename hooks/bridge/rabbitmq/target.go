@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -17,7 +16,6 @@ import (
 type Target struct {
 	options Options
 	encoder *encoder
-	keys    *blame.Destinations
 
 	link     bridge.Link
 	ctx      context.Context // for run; canceled by Close
@@ -49,9 +47,6 @@ func New(o Options) (*Target, error) {
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	t.link, t.recovery.Report = link, link.Down
-	if _, fixed := t.encoder.key.Constant(); !fixed {
-		t.keys = blame.New(link, append([]string{t.options.VirtualHost, t.options.Exchange}, t.options.Addresses...)...)
-	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.running.Go(t.run)
 	return nil
@@ -65,6 +60,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 		return
 	}
 	s.done = done
+	m.SetDestination(s.key)
 	select {
 	case t.inbox <- s:
 	case <-t.stopping:

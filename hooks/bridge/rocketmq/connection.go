@@ -215,9 +215,6 @@ func (c *connection) send(s *outbound) error {
 			_, err = parseResponse(entry.bytes)
 		}
 	}
-	if err == nil {
-		c.target.topics.Accepted(s.topic, s.origin)
-	}
 	return err
 }
 

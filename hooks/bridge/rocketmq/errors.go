@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/blame"
+	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
 // statusError is a RocketMQ status other than OK.
@@ -137,17 +137,19 @@ func (t *Target) explain(topic string, err error) error {
 	return fmt.Errorf("rocketmq: %w; %s", err, hint)
 }
 
-// judge returns whose fault an error is.
-func (c *connection) judge(topic string, err error) blame.Verdict {
+// markFor returns the function that marks an error as a message's result, or nil for an outage.
+func (t *Target) markFor(err error) func(error) error {
 	switch {
 	case isCode(err, illegalTag, illegalKey, illegalGroup, illegalProperty, corrupted, payloadTooLarge, bodyTooLarge, bodyEmpty, headersTooLarge, propertiesTooLarge):
-		return blame.MessageFault
+		return bridge.Refuse
 	case isCode(err, illegalTopic, wrongType, notFound, topicNotFound, forbidden): // also from a separate proxy whose broker is down
-		return c.target.topics.Judge(topic)
+		if _, isFixed := t.encoder.topic.Constant(); !isFixed {
+			return bridge.Missing
+		}
 	case isAmbiguous(err):
-		return blame.Unclear
+		return bridge.Suspect
 	}
-	return blame.Outage
+	return nil
 }
 
 // isAmbiguous reports whether a RocketMQ error could be caused by either the message or the server. The proxy

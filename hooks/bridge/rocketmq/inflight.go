@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/blame"
 )
 
 const (
@@ -175,21 +174,13 @@ func (t *Target) forward(l *lane, s *outbound) {
 		t.finish(l, s, bridge.ErrExpired)
 		return
 	}
-	if err := t.topics.Behind(s.topic, s.origin); err != nil {
-		t.finish(l, s, err)
-		return
-	}
 	err := c.send(s)
-	switch verdict := c.judge(s.topic, err); {
+	switch mark := t.markFor(err); {
 	case err == nil:
 		t.recovery.Succeeded()
 		t.finish(l, s, nil)
-	case verdict == blame.MessageFault:
-		t.finish(l, s, bridge.Refuse(t.explain(s.topic, err)))
-	case verdict == blame.Hold:
-		t.finish(l, s, bridge.Suspect(t.topics.Refusal(s.topic, t.explain(s.topic, err))))
-	case verdict == blame.Unclear:
-		t.finish(l, s, bridge.Suspect(t.explain(s.topic, err)))
+	case mark != nil:
+		t.finish(l, s, mark(t.explain(s.topic, err)))
 	case c.ctx.Err() != nil: // run reports the error and reconnects
 		t.retry(l)
 	default:

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -29,7 +28,6 @@ type Target struct {
 	health   health
 	recovery retry.Recovery
 
-	topics *blame.Destinations
 	inflight
 }
 
@@ -52,9 +50,6 @@ func New(o Options) (*Target, error) {
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	t.health.link, t.recovery.Report = link, t.health.connection
-	if _, fixed := t.encoder.topic.Constant(); !fixed {
-		t.topics = blame.New(link, t.options.Endpoints...)
-	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.running.Go(t.run)
 	for range maxRequests {
@@ -72,6 +67,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	}
 	s := t.encode(m)
 	s.done = done
+	m.SetDestination(s.topic)
 	select {
 	case t.slots <- struct{}{}:
 		t.add(s)

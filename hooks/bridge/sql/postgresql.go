@@ -258,13 +258,13 @@ func (p *postgreSQL) classify(err error) errorClass {
 	switch {
 	case pg.Code == "2200H": // sequence_generator_limit_exceeded
 		return transient
-	case pg.Code == "23502" && p.omits(pg.ColumnName), pg.Code == "23514" && pg.ConstraintName == "":
-		// A required column is not supplied, or there is no partition. That is an outage unless other rows are accepted: a
-		// generated column or the partition key may come from the row, which must not block the others.
+	case pg.Code == "23502" && p.omits(pg.ColumnName):
+		// A required column is not supplied. That is an outage unless other rows are accepted: a
+		// generated column may come from the row, which must not block the others.
 		return ambiguous
 	}
 	switch pg.Code[:2] {
-	case "21", "22", "23", "44": // a subquery with several rows, data, constraints, those of a view
+	case "21", "22", "23", "44": // a subquery with several rows, data, constraints and partitions, those of a view
 		return badRow
 	case "54": // a row that is too large for an index, or a server that refuses all writes to avoid a wraparound
 		return ambiguous

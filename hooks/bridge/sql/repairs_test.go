@@ -57,6 +57,9 @@ func TestRepairsOfPostgreSQL(t *testing.T) {
 		repairtest.Full: cell("disk_full", "CREATE TRIGGER no_space BEFORE INSERT ON NAME EXECUTE FUNCTION no_space()", "DROP TRIGGER no_space ON NAME"),
 		// The server is read-only, like a replica whose primary is down.
 		repairtest.PartDown: cell("read", "ALTER ROLE NAME SET default_transaction_read_only = on"+disconnect, "ALTER ROLE NAME RESET ALL"),
+		repairtest.Refusing: cell("row-level security", "ALTER TABLE NAME ENABLE ROW LEVEL SECURITY", "CREATE POLICY any_row ON NAME FOR INSERT WITH CHECK (true)"),
+		repairtest.NoPlace: cell("no partition", "ALTER TABLE NAME RENAME TO NAME_all; CREATE TABLE NAME (n int) PARTITION BY RANGE (n); GRANT INSERT ON NAME TO NAME",
+			"ALTER TABLE NAME ATTACH PARTITION NAME_all DEFAULT"),
 	}.Run(t)
 }
 
@@ -89,5 +92,10 @@ func TestRepairsOfMariaDB(t *testing.T) {
 		repairtest.Full:      cell("is full", fill, "ALTER TABLE NAME ENGINE = InnoDB"),
 		// The server is read-only, like a replica whose primary is down.
 		repairtest.PartDown: cell("read", "SET GLOBAL read_only = ON", "SET GLOBAL read_only = OFF"),
+		// MariaDB has no row security, so a constraint refuses the rows.
+		repairtest.Refusing: cell("CONSTRAINT", "SET STATEMENT check_constraint_checks = 0 FOR ALTER TABLE NAME ADD CONSTRAINT negative CHECK (n < 0)",
+			"ALTER TABLE NAME DROP CONSTRAINT negative"),
+		repairtest.NoPlace: cell("no partition", "ALTER TABLE NAME PARTITION BY RANGE (n) (PARTITION early VALUES LESS THAN (5))",
+			"ALTER TABLE NAME ADD PARTITION (PARTITION rest VALUES LESS THAN MAXVALUE)"),
 	}.Run(t, repairtest.PartDown)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -47,7 +48,7 @@ type errorClass int
 
 const (
 	transient errorClass = iota // the database cannot write now
-	badRow                      // a row is at fault, permanently
+	badRow                      // a row is refused, for its values or by a rule of the table
 	ambiguous                   // the row, the table or the statement may be at fault
 	hungUp                      // the connection closed without a reason
 )
@@ -134,11 +135,14 @@ func (t *Target) down(err error) { t.link.Down(fmt.Errorf("%s: %w", t.address, e
 // transaction in memory (https://www.postgresql.org/docs/current/subxacts.html).
 const maxSavepointRows = 64
 
-// deliver writes rows until each is stored or permanently rejected. A bad row fails its whole transaction, so
+// deliver writes rows until each is stored or refused. A bad row fails its whole transaction, so
 // the batch is bisected until it is small enough for writeSkippingBad, or the row is alone.
 func (t *Target) deliver(ctx context.Context, rows []batch.Item) {
 	size, failures, recovery := len(rows), 0, retry.Recovery{Report: t.down, Discard: t.database.disconnect}
-	for len(rows) > 0 {
+	for {
+		if rows = slices.DeleteFunc(rows, batch.Item.ReturnIfRecalled); len(rows) == 0 {
+			return
+		}
 		if size = min(size, len(rows)); t.skippingBad {
 			size = min(size, maxSavepointRows)
 		}
@@ -180,7 +184,7 @@ func (t *Target) finish(rows []batch.Item, refusals []error) {
 	for i, row := range rows {
 		var err error
 		if i < len(refusals) && refusals[i] != nil {
-			err = bridge.Refuse(t.rowError(refusals[i]))
+			err = bridge.Defer(t.rowError(refusals[i]))
 			found++
 		}
 		row.Done(err)

@@ -211,7 +211,7 @@ func TestFaultsFoundLate(t *testing.T) {
 	})
 }
 
-// TestFaultsOfTheTable has errors that usually concern every row, so they must not refuse one.
+// TestFaultsOfTheTable has errors that usually concern every row, so they must not dead-letter one at once.
 func TestFaultsOfTheTable(t *testing.T) {
 	t.Parallel()
 	s := servers[0]
@@ -221,12 +221,12 @@ func TestFaultsOfTheTable(t *testing.T) {
 		"CREATE PROCEDURE wraps(n int) LANGUAGE plpgsql AS 'BEGIN RAISE program_limit_exceeded; END'"))
 	for statement, isSuspect := range map[string]bool{
 		"INSERT INTO required (n) VALUES (${payload})":                 true,
-		"INSERT INTO parted (n) VALUES (${payload})":                   true,
-		"CALL part(${payload})":                                        true,
+		"INSERT INTO parted (n) VALUES (${payload})":                   false,
+		"CALL part(${payload})":                                        false,
 		"CALL wraps(${payload})":                                       true,
 		"INSERT INTO supplied (N) VALUES (nullif(${payload}::int, 1))": false,
 	} {
-		if err := sendTogether(t, s.URL(), statement, "1")[0]; err == nil || bridge.IsSuspect(err) != isSuspect {
+		if err := sendTogether(t, s.URL(), statement, "1")[0]; err == nil || bridge.IsSuspect(err) != isSuspect || bridge.IsDeferred(err) == isSuspect {
 			t.Errorf("%s: %v", statement, err)
 		}
 	}

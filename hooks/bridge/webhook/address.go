@@ -14,6 +14,7 @@ import (
 type address struct {
 	template       *bridge.Template
 	receiver       string // scheme and host
+	variesInPath   bool   // the path has a placeholder, so it names a destination
 	dotSegments    int    // in the template itself; see dotSegments
 	parentSegments int    // likewise; see parentSegments
 }
@@ -33,7 +34,10 @@ func parseAddress(text string) (*address, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &address{template: t, receiver: u.Scheme + "://" + u.Host, dotSegments: dotSegments(sample), parentSegments: parentSegments(u)}, nil
+	return &address{
+		template: t, receiver: u.Scheme + "://" + u.Host, variesInPath: len(values) > 0 && !strings.Contains(literals[0], "?"),
+		dotSegments: dotSegments(sample), parentSegments: parentSegments(u),
+	}, nil
 }
 
 // of returns the URL of a message.

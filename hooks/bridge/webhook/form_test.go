@@ -177,8 +177,8 @@ func TestResults(t *testing.T) {
 		{
 			"a page repeats the address",
 			webhook.Answer{},
-			[]string{"404 Cannot POST /bot1:" + key},
-			"[1,2,3][1]", "<suspect: request to http://receiver: the server returned 404 Not Found: «Cannot POST /bot1:***»; check url><" + bridge.ErrRecalled.Error(), 0,
+			[]string{"405 Cannot POST /bot1:" + key},
+			"[1,2,3][1]", "<suspect: request to http://receiver: the server returned 405 Method Not Allowed: «Cannot POST /bot1:***»; check that url accepts the method, which is POST by default><" + bridge.ErrRecalled.Error(), 0,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

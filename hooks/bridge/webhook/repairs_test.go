@@ -15,7 +15,7 @@ import (
 )
 
 func TestRepairs(t *testing.T) {
-	answering := func(fault int) func(*testing.T) repairtest.Cell {
+	answering := func(fault int, path string) func(*testing.T) repairtest.Cell {
 		return func(t *testing.T) repairtest.Cell {
 			var mu sync.Mutex
 			var bodies []string
@@ -37,7 +37,7 @@ func TestRepairs(t *testing.T) {
 					status = next
 				}
 			}
-			target, err := webhook.New(webhook.Options{URL: server.URL, Body: "${payload}", BatchSize: 1})
+			target, err := webhook.New(webhook.Options{URL: server.URL + path, Body: "${payload}", BatchSize: 1})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -49,10 +49,12 @@ func TestRepairs(t *testing.T) {
 		}
 	}
 	repairtest.Row{
-		repairtest.Deleted:   answering(http.StatusNotFound),
-		repairtest.Forbidden: answering(http.StatusForbidden),
-		repairtest.Password:  answering(http.StatusUnauthorized),
-		repairtest.Full:      answering(http.StatusInsufficientStorage),
-		repairtest.PartDown:  answering(http.StatusBadGateway),
+		repairtest.Deleted:   answering(http.StatusNotFound, ""),
+		repairtest.Forbidden: answering(http.StatusForbidden, ""),
+		repairtest.Password:  answering(http.StatusUnauthorized, ""),
+		repairtest.Full:      answering(http.StatusInsufficientStorage, ""),
+		repairtest.PartDown:  answering(http.StatusBadGateway, ""),
+		repairtest.Refusing:  answering(http.StatusBadRequest, ""),
+		repairtest.NoPlace:   answering(http.StatusNotFound, "/${topic}"),
 	}.Run(t)
 }

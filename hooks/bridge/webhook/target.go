@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -55,6 +56,7 @@ func newTarget(o *Options) (t *Target, err error) {
 	}
 	if o.Attempts == 0 {
 		posting.Suspect, posting.SuspectOrAway = bridge.Suspect, bridge.SuspectOrAway
+		posting.Refused = t.refused
 	}
 	if posting.Client, err = t.client(o); err != nil {
 		return nil, err
@@ -64,6 +66,14 @@ func newTarget(o *Options) (t *Target, err error) {
 	}
 	t.queue = batch.New(batching)
 	return t, nil
+}
+
+// refused implements eventpost.Options.Refused.
+func (t *Target) refused(status int, err error) error {
+	if status == http.StatusNotFound && t.form != nil && t.form.url.variesInPath {
+		return bridge.Missing(err)
+	}
+	return bridge.Defer(err)
 }
 
 // client returns the HTTP client for the requests.
@@ -120,13 +130,13 @@ func (t *Target) Close(ctx context.Context) error {
 	return nil
 }
 
-// deliver sends a batch until it is accepted or permanently rejected.
+// deliver sends a batch until it is accepted or refused.
 func (t *Target) deliver(ctx context.Context, items []batch.Item) {
 	events := make([]eventpost.Event, 0, len(items))
 	var last *part
 	for _, item := range items {
 		if t.form == nil {
-			events = append(events, eventpost.Event{Notice: item.Message.Notice(), Done: item.Done})
+			events = append(events, eventOf(item, item.Message.Notice()))
 			continue
 		}
 		p, err := t.form.partOf(item.Message)
@@ -134,17 +144,25 @@ func (t *Target) deliver(ctx context.Context, items []batch.Item) {
 			item.Done(bridge.Malformed(err))
 			continue
 		}
+		if t.form.url.variesInPath {
+			path, _, _ := strings.Cut(p.URL, "?")
+			item.Message.SetDestination(path)
+		}
 		if last != nil && !p.canBatchWith(last) {
 			if !t.sender.Deliver(ctx, t.link, events) {
 				return
 			}
 			events = events[:0]
 		}
-		last, events = p, append(events, eventpost.Event{Notice: p, Done: item.Done})
+		last, events = p, append(events, eventOf(item, p))
 	}
 	if len(events) > 0 {
 		t.sender.Deliver(ctx, t.link, events)
 	}
+}
+
+func eventOf(item batch.Item, notice any) eventpost.Event {
+	return eventpost.Event{Notice: notice, Done: item.Done, Withdraw: item.ReturnIfRecalled}
 }
 
 var _ bridge.Target = (*Target)(nil)

@@ -108,8 +108,7 @@ func (q *Queue) run() {
 
 // deliver delivers the batch that starts with first, unless the bridge has recalled that message.
 func (q *Queue) deliver(first Item) {
-	if first.Message.Recalled() {
-		first.Done(bridge.ErrRecalled)
+	if first.ReturnIfRecalled() {
 		return
 	}
 	items := q.gather(first)
@@ -148,7 +147,11 @@ func (q *Queue) gather(first Item) []Item {
 	if first.Message.Alone() {
 		return batch
 	}
-	timer := time.NewTimer(q.options.Delay)
+	delay := q.options.Delay
+	if first.Message.Retried() {
+		delay = 0
+	}
+	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	for len(batch) < q.options.Size && (q.options.Bytes == 0 || bytes < q.options.Bytes) {
 		next, ok := q.next(timer.C)
@@ -174,6 +177,15 @@ func (q *Queue) next(timeout <-chan time.Time) (next Item, ok bool) {
 	case <-q.stopping:
 	}
 	return next, false
+}
+
+// ReturnIfRecalled returns the message to the bridge if that wants it back, and reports whether it did. Call it before each attempt.
+func (item Item) ReturnIfRecalled() bool {
+	isRecalled := item.Message.Recalled()
+	if isRecalled {
+		item.Done(bridge.ErrRecalled)
+	}
+	return isRecalled
 }
 
 // Finish reports the outcome of all items.

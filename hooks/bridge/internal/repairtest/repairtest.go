@@ -27,6 +27,8 @@ const (
 	Password  Fault = "password"  // the password is changed, and changed back
 	Full      Fault = "full"      // there is no room, and then there is
 	PartDown  Fault = "part_down" // the server answers, but a part that it needs is down
+	Refusing  Fault = "refusing"  // every message is refused as if it were invalid: HTTP 400, or a row security policy
+	NoPlace   Fault = "no_place"  // the place that the messages select is missing: a templated URL, or a partition
 )
 
 // Name returns the MQTT topic of a cell's messages. Cells share a server, so it also names their topics, tables and users there.
@@ -56,13 +58,13 @@ func Inapplicable(reason string) func(*testing.T) Cell {
 	return func(*testing.T) Cell { return Cell{inapplicable: reason} }
 }
 
-// Row creates the cells of a server. Only that of a mock may lack some.
+// Row creates the cells of a server. Only HTTP and SQL have the last two, and that of a mock may lack others.
 type Row map[Fault]func(t *testing.T) Cell
 
 // Run checks the cells of a row: first the faults that affect the whole server, one at a time, and then the others in parallel.
 func (row Row) Run(t *testing.T, wholeServer ...Fault) {
 	t.Helper()
-	for _, fault := range []Fault{Deleted, Forbidden, Password, Full, PartDown} {
+	for _, fault := range []Fault{Deleted, Forbidden, Password, Full, PartDown, Refusing, NoPlace} {
 		if row[fault] == nil {
 			continue
 		}

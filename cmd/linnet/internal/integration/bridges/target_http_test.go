@@ -70,13 +70,16 @@ func forward(t *testing.T, text string, messages ...string) bridge.Status {
 	}
 	for began := time.Now(); ; <-time.After(10 * time.Millisecond) {
 		s := set.running()[0].hook.Status()
-		if s.Waiting == 0 && s.Forwarded+s.Dropped["refused"] == int64(len(messages)) {
-			if err := set.running()[0].hook.Refused(0, func(r *bridge.Refused) bool {
+		isSettled := s.Waiting == 0 || (s.Degraded && s.Waiting == s.Deferred)
+		if isSettled && s.Forwarded+s.Dropped["refused"]+int64(s.Deferred) == int64(len(messages)) {
+			keepReason := func(r *bridge.Refused) bool {
 				s.LastError = r.Reason // a rate limit may have been reported since
 				return true
-			}); err != nil {
+			}
+			if err := set.running()[0].hook.Refused(0, keepReason); err != nil {
 				t.Fatal(err)
 			}
+			set.running()[0].hook.Deferred(0, keepReason)
 			return s
 		}
 		if time.Since(began) > 2*time.Minute {
@@ -314,7 +317,7 @@ func TestHTTPPage(t *testing.T) {
 			if !slices.Equal(s.got, tt.want) || s.early > 0 {
 				t.Errorf("%d requests came too early\nhave %q\nwant %q", s.early, s.got, tt.want)
 			}
-			if status.Dropped["refused"] != 1 || !strings.Contains(status.LastError, tt.refusal) {
+			if status.Dropped["refused"]+int64(status.Deferred) != 1 || !strings.Contains(status.LastError, tt.refusal) {
 				t.Errorf("%+v", status)
 			}
 		})

@@ -7,7 +7,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	remote "github.com/linnetmq/linnet/hooks/bridge/broker"
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -76,9 +75,6 @@ func (l *watchedLink) Down(err error) {
 
 // Lease implements lease.Holder.
 func (l *watchedLink) Lease() lease.Check { return lease.Of(l.Link) }
-
-// Destinations implements blame.Holder.
-func (l *watchedLink) Destinations() *blame.Record { return blame.Of(l.Link) }
 
 // PublishRedelivered passes the DUP flag on, so that a purge does not take the message for a new one.
 func (l *watchedLink) PublishRedelivered(pk *packets.Publish, done func(error)) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,12 +49,12 @@ func TestTargetRefusesEverything(t *testing.T) {
 						t.Helper()
 						pass(time.Minute)
 						if st := b.Status(); st.Discarded != 0 || st.Refused == 0 || st.Waiting == 0 || st.Refused+st.Waiting != sent ||
-							!st.Connected || !st.Refusing || !strings.Contains(st.LastError, "the dead-letter queue is full") || !strings.Contains(st.LastError, "too hot") {
+							!st.Degraded || !strings.Contains(st.LastError, "the dead-letter queue is full") || !strings.Contains(st.LastError, "too hot") {
 							t.Fatalf("%+v", st)
 						}
 					}
 					expectWaiting()
-					if st := b.Status(); st.RefusedInRow != int64(st.Refused) || time.Since(st.RefusingSince) < time.Minute {
+					if st := b.Status(); st.Refusing != (st.Refused >= 3) {
 						t.Errorf("%+v", st)
 					}
 					if err := s.Shutdown(t.Context()); err != nil {
@@ -66,7 +65,7 @@ func TestTargetRefusesEverything(t *testing.T) {
 					expectWaiting()
 					to.accept()
 					pass(time.Minute)
-					if st := b.Status(); st.Discarded != 0 || st.Waiting != 0 || int(st.Forwarded)+st.Refused != sent || !st.Connected || st.Refusing || st.RefusedInRow != 0 {
+					if st := b.Status(); st.Discarded != 0 || st.Waiting != 0 || int(st.Forwarded)+st.Refused != sent || !st.Connected || st.Refusing {
 						t.Errorf("after the target has recovered: %+v", st)
 					}
 				})
@@ -107,18 +106,16 @@ func (d *slowDisk) Apply(b *kv.Batch, sync bool) error {
 	return d.KV.Apply(b, sync)
 }
 
-// By default, no number of bad messages stops a target that accepts others, and none is lost. But a target that then
-// refuses everything gets the rest without a resend.
+// By default, no number of bad messages stops a target that accepts others, and none is lost.
 func TestLargeDeadLetterQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const large = 10_000
-		var repaired atomic.Bool
 		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: bridge.Deliver(func(_ context.Context, m *bridge.Message) error {
-			switch {
-			case string(m.Payload) == "good" || repaired.Load():
+			switch string(m.Payload) {
+			case "good":
 				return nil
-			case string(m.Payload) == "malformed":
+			case "malformed":
 				return bridge.Malformed(bridge.ErrNoJSON)
 			}
 			return bridge.Refuse(errors.New("too hot"))
@@ -140,9 +137,7 @@ func TestLargeDeadLetterQueue(t *testing.T) {
 		expect("malformed", 1, large+200, "0 forwarded, 200 more dead, 0 discarded, 0 queued")
 		expect("malformed", 0, 7, "0 forwarded, 200 more dead, 7 discarded, 0 queued")
 		expect("good", 1, 1, "1 forwarded, 200 more dead, 7 discarded, 0 queued")
-		expect("bad", 1, 130, "1 forwarded, 300 more dead, 7 discarded, 30 queued")
-		repaired.Store(true)
-		expect("good", 1, 1, "32 forwarded, 300 more dead, 7 discarded, 0 queued")
+		expect("bad", 1, 130, "1 forwarded, 330 more dead, 7 discarded, 0 queued")
 	})
 }
 
@@ -235,21 +230,21 @@ func TestRefusingTargetGoesDown(t *testing.T) {
 		for i := range 12 {
 			c.Publish("t", fmt.Sprint(i), 1, false)
 		}
-		expect := func(connected, refusing bool, lastError string) {
+		expect := func(degraded bool, lastError string) {
 			t.Helper()
 			pass(10 * time.Second)
-			if st := b.Status(); st.Connected != connected || st.Refusing != refusing || !strings.HasPrefix(st.LastError, lastError) {
+			if st := b.Status(); st.Connected || st.Degraded != degraded || !strings.HasPrefix(st.LastError, lastError) {
 				t.Fatalf("%+v", st)
 			}
 		}
-		expect(true, true, "too hot")
+		expect(true, "too hot")
 		to.mu.Lock()
 		to.away = true
 		to.mu.Unlock()
 		pass(5 * time.Second) // until the next try is with the target
 		to.link.Down(errors.New("no route"))
-		expect(false, false, "no route")
+		expect(false, "no route")
 		to.comeBack()
-		expect(true, true, "too hot")
+		expect(true, "too hot")
 	})
 }
