@@ -28,6 +28,9 @@ type RefusedMessage struct {
 	Message            *packets.Publish // nil for an event
 }
 
+// FirstDeferredID is the lowest ID of the messages that wait for their destination. Only Refused.Each knows these.
+const FirstDeferredID = 1 << 63
+
 // ErrNotRefused is returned for an ID that no refused message has.
 var ErrNotRefused = errors.New("no dead-lettered message has this ID")
 
@@ -38,7 +41,8 @@ var ErrNotRefused = errors.New("no dead-lettered message has this ID")
 type Refused interface {
 	// Counts returns one entry for each bridge.
 	Counts() []apitypes.RefusedCount
-	// Each calls f for the messages with an ID of at least from, in order, until f returns false.
+	// Each calls f for the messages with an ID of at least from, in order, until f returns false: for the dead letters,
+	// or from FirstDeferredID on, for the messages that wait.
 	Each(name string, from uint64, f func(*RefusedMessage) bool) error
 	// Resend appends messages to the bridge's queue.
 	Resend(ctx context.Context, name string, ids []uint64) (int, error)
@@ -46,7 +50,7 @@ type Refused interface {
 }
 
 type refusedCounts struct {
-	Bridges []apitypes.RefusedCount `json:"bridges" nullable:"false" doc:"The bridges that have dead-lettered messages or have discarded some."`
+	Bridges []apitypes.RefusedCount `json:"bridges" nullable:"false" doc:"The bridges that have dead-lettered or deferred messages, or have discarded some."`
 }
 
 type refusedView apitypes.Refused
@@ -58,8 +62,9 @@ type refusedPage struct {
 
 type listRefusedInput struct {
 	PageInput
-	Name    string `path:"name" maxLength:"1000"`
-	Preview bool   `query:"preview" doc:"Truncate payloads to 1 KiB."`
+	Name     string `path:"name" maxLength:"1000"`
+	Preview  bool   `query:"preview" doc:"Truncate payloads to 1 KiB."`
+	Deferred bool   `query:"deferred" doc:"After the dead letters, list the queued messages that wait for their destination."`
 }
 
 type getRefusedInput struct {
@@ -113,7 +118,7 @@ func (api *bridgeAPI) countRefused(context.Context, *struct{}) (*body[refusedCou
 		return respond(counts), nil
 	}
 	for _, c := range api.refused.Counts() {
-		if c.Messages > 0 || c.Discarded > 0 {
+		if c.Messages > 0 || c.Discarded > 0 || c.Deferred > 0 {
 			counts.Bridges = append(counts.Bridges, c)
 		}
 	}
@@ -133,7 +138,7 @@ func (api *bridgeAPI) listRefused(_ context.Context, in *listRefusedInput) (*bod
 		return nil, huma.Error422UnprocessableEntity("invalid cursor: use the value of next from the previous page")
 	}
 	page, size := refusedPage{Messages: []refusedView{}}, 0
-	err = api.eachRefused(in.Name, from, func(m *RefusedMessage) bool {
+	add := func(m *RefusedMessage) bool {
 		if len(page.Messages) == in.Limit || size >= refusedPageBytes {
 			page.Next = strconv.FormatUint(m.ID, 10)
 			return false
@@ -143,7 +148,11 @@ func (api *bridgeAPI) listRefused(_ context.Context, in *listRefusedInput) (*bod
 			size += v.Size
 		}
 		return true
-	})
+	}
+	err = api.eachRefused(in.Name, from, add)
+	if in.Deferred && err == nil && page.Next == "" && from < FirstDeferredID {
+		err = api.eachRefused(in.Name, FirstDeferredID, add)
+	}
 	return respond(page), err
 }
 
@@ -152,7 +161,7 @@ func (api *bridgeAPI) getRefused(_ context.Context, in *getRefusedInput) (*body[
 	if err := api.eachRefused(in.Name, in.ID, func(m *RefusedMessage) bool { found = m; return false }); err != nil {
 		return nil, err
 	}
-	if found == nil || found.ID != in.ID {
+	if found == nil || found.ID != in.ID || in.ID >= FirstDeferredID {
 		return nil, problemOf(ErrNotRefused)
 	}
 	return respond(viewRefused(found, false)), nil
@@ -160,6 +169,9 @@ func (api *bridgeAPI) getRefused(_ context.Context, in *getRefusedInput) (*body[
 
 func viewRefused(m *RefusedMessage, preview bool) refusedView {
 	v := refusedView{ID: m.ID, RefusedAt: m.RefusedAt, Reason: m.Reason, Event: m.Event, At: m.At, ClientID: m.ClientID, Username: m.Username}
+	if m.ID >= FirstDeferredID {
+		v.ID, v.RefusedAt, v.Deferred = 0, time.Now(), true
+	}
 	if m.Message == nil {
 		return v
 	}

@@ -75,14 +75,14 @@ func TestRefusingTargetAndRuleLimit(t *testing.T) {
 	t.Parallel()
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadRequest) }))
 	t.Cleanup(target.Close)
-	b := startBroker(t, "--config", configured(t, "bridges: [{name: history, filters: ['s/#'], refused: {maximum_messages: 10}, http: {url: '"+target.URL+"'}}]\n"+
+	b := startBroker(t, "--config", configured(t, "bridges: [{name: history, filters: ['s/#'], refused: {maximum_messages: 10}, http: {attempts: 1, url: '"+target.URL+"'}}]\n"+
 		"rules: [{name: few, filters: ['s/#'], when: changed(payload), state: {maximum_keys: 2}, to: [{publish: a}]}]\n"))
 	for i := range 12 {
 		b.api("POST", "publish", `{"topic":"s/`+strconv.Itoa(i)+`","payload":"cut","qos":1}`, nil)
 	}
 	p := logIn(t, b)
 	p.open("#/bridges")
-	p.see(".state", "history has a target that rejects every message: 2 messages queued.")
+	p.see(".state", "history is connected, but some messages are not forwarded.")
 	p.see(".card", "the dead-letter queue is full")
 	p.open("#/rules")
 	p.see(".card.rule", "Keys in memory")

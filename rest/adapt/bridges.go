@@ -40,7 +40,7 @@ func BridgeStatus(s *bridge.Status) apitypes.Bridge {
 	return apitypes.Bridge{
 		Name: s.Name, Connected: s.Connected, Since: s.Since, Paused: s.Paused,
 		Waiting: s.Waiting, WaitingMaximum: s.WaitingMaximum, WaitingBytes: s.WaitingBytes, WaitingBytesMaximum: s.WaitingBytesMaximum,
-		Inflight: s.UnderWay, Oldest: s.Oldest, Forwarded: s.Forwarded, Received: s.Received, Dropped: s.TotalDropped, Refused: s.Refused,
+		Inflight: s.UnderWay, Deferred: s.Deferred, Oldest: s.Oldest, Forwarded: s.Forwarded, Received: s.Received, Dropped: s.TotalDropped, Refused: s.Refused,
 		Degraded: s.Degraded, Refusing: s.Refusing, LastError: s.LastError, LastErrorAt: s.LastErrorAt, RetainedSync: s.RetainedSync,
 		Looped: ruleview.Looped(s.Looped), TotalForwarded: s.TotalForwarded, TotalReceived: s.TotalReceived, Resent: s.TotalResent,
 	}

@@ -20,7 +20,7 @@ type refused struct{ all bridges }
 func (q refused) Counts() (counts []apitypes.RefusedCount) {
 	for _, b := range q.all {
 		s := b.Status()
-		counts = append(counts, apitypes.RefusedCount{Name: s.Name, Messages: s.Refused, Bytes: s.RefusedBytes, Discarded: s.TotalDiscarded})
+		counts = append(counts, apitypes.RefusedCount{Name: s.Name, Messages: s.Refused, Bytes: s.RefusedBytes, Discarded: s.TotalDiscarded, Deferred: s.Deferred})
 	}
 	return counts
 }
@@ -31,14 +31,22 @@ func (q refused) Each(name string, from uint64, f func(*rest.RefusedMessage) boo
 	if err != nil {
 		return err
 	}
-	return b.Refused(from, func(r *bridge.Refused) bool {
+	if from >= rest.FirstDeferredID {
+		b.Deferred(from-rest.FirstDeferredID, showing(rest.FirstDeferredID, f))
+		return nil
+	}
+	return b.Refused(from, showing(0, f))
+}
+
+func showing(firstID uint64, f func(*rest.RefusedMessage) bool) func(*bridge.Refused) bool {
+	return func(r *bridge.Refused) bool {
 		m := r.Message
-		shown := &rest.RefusedMessage{ID: r.ID, RefusedAt: r.At, Reason: r.Reason, Event: string(m.Event), At: m.At, ClientID: m.ClientID, Username: m.Username}
+		shown := &rest.RefusedMessage{ID: firstID + r.ID, RefusedAt: r.At, Reason: r.Reason, Event: string(m.Event), At: m.At, ClientID: m.ClientID, Username: m.Username}
 		if m.Event == bridge.Published {
 			shown.Message = &packets.Publish{Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain, Properties: m.Properties}
 		}
 		return f(shown)
-	})
+	}
 }
 
 // Resend sends refused messages again.

@@ -8,7 +8,7 @@ type Bridge struct {
 	Target    string    `json:"target" doc:"The type of the target system. custom is a target provided by an application that embeds the broker." enum:"mqtt,kafka,rabbitmq,rocketmq,http,sql,file,custom"`
 	Connected bool      `json:"connected" doc:"Whether the target is reachable and messages get through."`
 	Since     time.Time `json:"since,omitzero" doc:"When connected last changed. Omitted if the target has not responded since startup."`
-	Degraded  bool      `json:"degraded,omitempty" doc:"Whether connected is false although a connection is open, as after a refused subscription. last_error contains the cause."`
+	Degraded  bool      `json:"degraded,omitempty" doc:"Whether connected is false although a connection is open, as after a refused subscription, or while messages wait for a destination. last_error contains the cause."`
 	Refusing  bool      `json:"refusing,omitempty" doc:"Whether the target is rejecting every message. last_error contains its response."`
 	Paused    bool      `json:"paused" doc:"Whether forwarding is paused until the bridge is resumed."`
 
@@ -22,6 +22,7 @@ type Bridge struct {
 	WaitingBytes        int64     `json:"waiting_bytes" doc:"The size of the queued messages, excluding those in flight."`
 	WaitingBytesMaximum int64     `json:"waiting_bytes_maximum"`
 	Inflight            int       `json:"inflight" doc:"Queued messages that have been sent but not yet acknowledged."`
+	Deferred            int       `json:"deferred,omitempty" doc:"Queued messages that wait for a destination that the target has refused. They are retried automatically."`
 	Oldest              time.Time `json:"oldest,omitzero" doc:"When the oldest queued message arrived. Omitted if the queue is empty or the time is unknown."`
 	BacklogProgress
 
@@ -54,6 +55,7 @@ type RefusedCount struct {
 	Messages  int    `json:"messages" doc:"The number of messages in the dead-letter queue."`
 	Bytes     int64  `json:"bytes" doc:"The total size of those messages."`
 	Discarded int64  `json:"discarded" doc:"QoS 0 messages discarded because the dead-letter queue was full. The count survives a restart."`
+	Deferred  int    `json:"deferred,omitempty" doc:"Queued messages that wait for a destination that the target has refused. They are not dead letters."`
 	Removed   bool   `json:"removed,omitzero" doc:"The bridge no longer runs here. Its messages can be read and deleted, but not resent."`
 }
 

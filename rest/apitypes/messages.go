@@ -29,6 +29,7 @@ type Refused struct {
 	ID        uint64    `json:"id"`
 	RefusedAt time.Time `json:"refused_at"`
 	Reason    string    `json:"reason"`
+	Deferred  bool      `json:"deferred,omitempty" doc:"The message is no dead letter, but waits for its destination. id is then 0, refused_at is the current time, and reason is the destination's last refusal."`
 
 	Event    string       `json:"event" doc:"published for a message; otherwise the name of a client event."`
 	At       time.Time    `json:"at,omitzero" doc:"When the broker received the message. Omitted for a message that was retained earlier."`

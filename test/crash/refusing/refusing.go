@@ -1,5 +1,5 @@
 // Package refusing kills a broker and its bridge's target while devices publish valid messages mixed with
-// some that the target rejects. It checks that exactly the rejected ones are dead-lettered. The caller checks
+// some that the target rejects. It checks that exactly the rejected ones are dead-lettered or wait. The caller checks
 // what the target received.
 package refusing
 
@@ -31,7 +31,7 @@ func Load() bridgetest.Load {
 // every is the number of a device's valid messages per rejected message.
 const every = 30
 
-// KillBoth publishes Load and waits until the bridge's queue is empty. settings is the bridge's configuration
+// KillBoth publishes Load and waits until the bridge has forwarded all that it can. settings is the bridge's configuration
 // in YAML, without the name. The spoil functions are used in turn to make a message that the target rejects.
 func KillBoth(t *testing.T, settings string, other bridgetest.Other, spoil ...func(*packets.Publish)) {
 	t.Helper()
@@ -54,9 +54,9 @@ func KillBoth(t *testing.T, settings string, other bridgetest.Other, spoil ...fu
 		spoil[n/every%len(spoil)](pk)
 		return pk
 	})
-	awaitEmpty(ctx, t, broker)
+	awaitForwarded(ctx, t, broker)
 	kept := map[string]bool{} // a set, because duplicates are allowed
-	for line := range bytes.Lines(ask(ctx, t, broker, "bridges", "refused", "there", "--limit", "0")) {
+	for line := range bytes.Lines(ask(ctx, t, broker, "bridges", "refused", "there", "--waiting", "--limit", "0")) {
 		var r struct {
 			Message struct {
 				ContentType string `json:"content_type"`
@@ -72,11 +72,19 @@ func KillBoth(t *testing.T, settings string, other bridgetest.Other, spoil ...fu
 	}
 }
 
-func awaitEmpty(ctx context.Context, t *testing.T, broker *crash.Process) {
+// awaitForwarded waits until the queue is empty, or has had only the same waiting messages for two retries.
+func awaitForwarded(ctx context.Context, t *testing.T, broker *crash.Process) {
 	t.Helper()
-	for {
-		state := ask(ctx, t, broker, "bridges")
-		if bytes.Contains(state, []byte(`"waiting":0,`)) {
+	var last struct{ Waiting, Deferred int }
+	for changed := time.Now(); ; {
+		state, now := ask(ctx, t, broker, "bridges"), last
+		if now.Deferred = 0; json.Unmarshal(state, &now) != nil {
+			t.Fatalf("not a bridge: %s", state)
+		}
+		if now != last || now.Waiting > now.Deferred {
+			last, changed = now, time.Now()
+		}
+		if now.Waiting == 0 || time.Since(changed) > 12*time.Second {
 			return
 		}
 		select {

@@ -165,7 +165,7 @@ var brokenStates = []healthState{
 	{"a webhook is down", "webhook", webhookTo(0), oneRound},
 	{"a webhook rejects everything", "bridge_refusing", webhookTo(400), oneRound},
 	{"a rule's target is down", "rule_target", ruleToHTTP(0), oneRound},
-	{"a rule's target rejects everything", "bridge_refusing", ruleToHTTP(400), oneRound},
+	{"a rule's target rejects everything", "rule_target", ruleToHTTP(400), oneRound},
 	{"a rule has a wrong field", "rule_failing", ruleWith("when: payload.t > 30, to: [{publish: hot}]"), traffic},
 	{"a rule's template has a wrong field", "empty_placeholder", ruleWith("to: [{publish: out, payload: 'it is ${payload.t}'}]"), oneRound},
 	{"a rule has too many keys", "rule_limit", ruleWith("when: changed(payload), state: {maximum_keys: 11}, to: [{publish: out}]"), oneRound},

@@ -88,8 +88,12 @@ func bridgeCells(b *apitypes.Bridge) []string {
 	if b.Refused > 0 {
 		drops += ", " + digits(b.Refused) + " dead-lettered"
 	}
+	queued := digits(b.Waiting)
+	if b.Deferred > 0 {
+		queued += ", " + digits(b.Deferred) + " for refused destinations"
+	}
 	return []string{
-		b.Name, b.Target, state, digits(b.Waiting) + describeProgress(b.BacklogProgress), since(b.Oldest), digits(forwarded), digits(received), drops, cmp.Or(b.RetainedSync, "-"), lastError,
+		b.Name, b.Target, state, queued + describeProgress(b.BacklogProgress), since(b.Oldest), digits(forwarded), digits(received), drops, cmp.Or(b.RetainedSync, "-"), lastError,
 	}
 }
 

@@ -17,21 +17,24 @@ import (
 )
 
 func newRefused(std cli.Streams) *cobra.Command {
-	f, limit := &apiFlags{}, 0
+	f, limit, waiting := &apiFlags{}, 0, false
 	cmd := apiCommand("refused [NAME]", "List, inspect, resend and delete dead-lettered messages",
 		"Manage dead-letter queues, which hold the messages that a target has rejected.\n"+
 			"Without a name, count the dead-lettered messages of all bridges, rules and\n"+
 			"webhooks. With a name from that list, list its messages, oldest first.\n"+
+			"The list ends with the messages that wait for a refused destination. Those\n"+
+			"are retried automatically, and have no ID.\n"+
 			"For a rule, use rule:NAME, here and in the subcommands.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if len(args) == 0 {
-				return countRefused(ctx, api, newTable(std.Out, f.json, "NAME", "MESSAGES", "SIZE", "DISCARDED").ifEmpty(std.Err, "no dead-lettered messages"))
+				return countRefused(ctx, api, newTable(std.Out, f.json, "NAME", "MESSAGES", "SIZE", "WAITING", "DISCARDED").ifEmpty(std.Err, "no dead-lettered messages"))
 			}
 			t := newTable(std.Out, f.json, "ID", "AGO", "CLIENT", "TOPIC", "BYTES", "PAYLOAD", "REASON").ifEmpty(std.Err, "no dead-lettered messages")
-			query := url.Values{"preview": {strconv.FormatBool(!f.json)}}
+			query := url.Values{"preview": {strconv.FormatBool(!f.json)}, "deferred": {strconv.FormatBool(waiting || !f.json)}}
 			return printPages(ctx, api, std, pages{bridgePath(args[0], "refused"), "messages", query, limit}, t, refusedCells)
 		})
 	limitFlag(cmd, &limit)
+	cmd.Flags().BoolVar(&waiting, "waiting", false, "with --json, also list the messages that wait for their destination")
 	cmd.AddCommand(newGetRefused(std), newResendRefused(std), newDeleteRefused(std))
 	return cmd
 }
@@ -46,7 +49,7 @@ func countRefused(ctx context.Context, api *apiClient, t *table) error {
 		if c.Removed {
 			discarded = "- (no longer configured)"
 		}
-		return []string{c.Name, digits(c.Messages), bytesize.Format(c.Bytes), discarded}
+		return []string{c.Name, digits(c.Messages), bytesize.Format(c.Bytes), digits(c.Deferred), discarded}
 	})
 	if err != nil {
 		return err
@@ -75,7 +78,11 @@ func refusedCells(r *refusedEntry) []string {
 	if text := []rune(topic); len(text) > width {
 		topic = string(text[:width]) + "…"
 	}
-	return []string{strconv.FormatUint(r.ID, 10), ago(&r.RefusedAt), r.ClientID, topic, digits(r.Size), m.preview(), r.Reason}
+	id, age := strconv.FormatUint(r.ID, 10), ago(&r.RefusedAt)
+	if r.Deferred {
+		id, age = "waiting", since(r.At)
+	}
+	return []string{id, age, r.ClientID, topic, digits(r.Size), m.preview(), r.Reason}
 }
 
 func newGetRefused(std cli.Streams) *cobra.Command {

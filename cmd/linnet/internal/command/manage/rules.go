@@ -68,7 +68,7 @@ func showFailures(out io.Writer, list []apitypes.Rule) error {
 		}
 		switch {
 		case !r.Connected && r.LastError != "":
-			fmt.Fprintf(&text, "\n%s: a target is unreachable: %s\n", r.Name, printable(r.LastError))
+			fmt.Fprintf(&text, "\n%s: a target is not accepting messages: %s\n", r.Name, printable(r.LastError))
 		case r.Refusing:
 			fmt.Fprintf(&text, "\n%s: a target is rejecting all messages: %s\n", r.Name, printable(r.LastError))
 		}

@@ -104,6 +104,9 @@ func (ws *Webhooks) alarms(counts func(*bridge.Bridge) webhookCounts) (all []api
 func targetAlarm(s *bridge.Status, offlineQueue string) apitypes.Alarm {
 	state, help := "is not accepting messages", "run linnet bridges try "+s.Name+" to reconnect immediately and see the error. "
 	switch {
+	case s.Degraded && s.Deferred > 0:
+		state = fmt.Sprintf("refuses a destination (%d messages wait)", s.Deferred)
+		help = "correct the cause; the bridge retries automatically. linnet bridges refused lists the messages"
 	case s.Degraded:
 		state, help = "is connected, but some messages are not forwarded", "correct the cause; the bridge retries automatically"
 	case offlineQueue == "none":

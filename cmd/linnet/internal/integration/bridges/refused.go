@@ -118,6 +118,7 @@ func (dlq Refused) Manage(o *rest.Options) {
 var (
 	refusedMessages  = prometheus.NewDesc("linnet_bridge_refused_messages", "Messages in the dead-letter queue of a bridge.", []string{"bridge"}, nil)
 	refusedBytes     = prometheus.NewDesc("linnet_bridge_refused_bytes", "Size of the messages in the dead-letter queue of a bridge.", []string{"bridge"}, nil)
+	refusedDeferred  = prometheus.NewDesc("linnet_bridge_deferred_messages", "Queued messages that wait for a destination that the target has refused.", []string{"bridge"}, nil)
 	refusedDiscarded = prometheus.NewDesc("linnet_bridge_refused_discarded_total", "QoS 0 messages discarded because the dead-letter queue of a bridge was full.", []string{"bridge"}, nil)
 )
 
@@ -125,6 +126,7 @@ var (
 func (Refused) Describe(c chan<- *prometheus.Desc) {
 	c <- refusedMessages
 	c <- refusedBytes
+	c <- refusedDeferred
 	c <- refusedDiscarded
 }
 
@@ -134,6 +136,7 @@ func (dlq Refused) Collect(c chan<- prometheus.Metric) {
 		n := b.Status() // not the stored total, which a crash may set back: that would look like a reset
 		c <- prometheus.MustNewConstMetric(refusedMessages, prometheus.GaugeValue, float64(n.Refused), n.Name)
 		c <- prometheus.MustNewConstMetric(refusedBytes, prometheus.GaugeValue, float64(n.RefusedBytes), n.Name)
+		c <- prometheus.MustNewConstMetric(refusedDeferred, prometheus.GaugeValue, float64(n.Deferred), n.Name)
 		c <- prometheus.MustNewConstMetric(refusedDiscarded, prometheus.CounterValue, float64(n.Discarded), n.Name)
 	}
 }

@@ -71,7 +71,7 @@ func (set *Set) status(b *bridge.Bridge, ruleQueues map[string][]*bridge.Bridge)
 	for _, q := range ruleQueues[sum.Name] {
 		s := q.Status()
 		sum.Waiting, sum.UnderWay, sum.WaitingBytes = sum.Waiting+s.Waiting, sum.UnderWay+s.UnderWay, sum.WaitingBytes+s.WaitingBytes
-		sum.TotalForwarded += s.TotalForwarded
+		sum.TotalForwarded, sum.Deferred = sum.TotalForwarded+s.TotalForwarded, sum.Deferred+s.Deferred
 		if sum.Oldest.IsZero() || (!s.Oldest.IsZero() && s.Oldest.Before(sum.Oldest)) {
 			sum.Oldest = s.Oldest
 		}
