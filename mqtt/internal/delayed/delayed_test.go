@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -184,5 +185,22 @@ func TestRecordFormat(t *testing.T) {
 	}
 	if _, ok := decode(key, []byte(value[:10])); ok {
 		t.Error("a truncated record is accepted")
+	}
+}
+
+// A purge lists the repeats for each session, so that must not cost more with many other messages.
+func BenchmarkListRepeats(b *testing.B) {
+	for _, pending := range []int64{1000, 100_000} {
+		b.Run(fmt.Sprint(pending), func(b *testing.B) {
+			s := new(fakeHost).scheduler()
+			for id := range pending {
+				s.addLocked(&entry{id: id})
+			}
+			for b.Loop() {
+				if err := s.ListRepeats(func(*Message) { b.Error("a message is listed") }); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -57,6 +59,7 @@ type Scheduler struct {
 
 	mu       sync.Mutex
 	byID     map[int64]*entry // includes entries that are being stored, published or deleted
+	repeats  map[int64]string // the keys of the entries with repeat, by ID
 	byOwner  map[owner]total
 	byTenant map[string]total         // by ID
 	byLevel  map[string]*levelEntries // empty without tenants
@@ -119,7 +122,7 @@ func (s *Scheduler) identify(e *entry, m *Message) {
 // New returns an empty Scheduler. Call Load and then Run.
 func New(cfg Config) *Scheduler {
 	return &Scheduler{
-		cfg: cfg, wake: make(chan struct{}, 1), postponed: make(map[stream]clock.Instant),
+		cfg: cfg, wake: make(chan struct{}, 1), postponed: make(map[stream]clock.Instant), repeats: make(map[int64]string),
 		byID: make(map[int64]*entry), byOwner: make(map[owner]total), byTenant: make(map[string]total), byLevel: make(map[string]*levelEntries),
 	}
 }
@@ -226,13 +229,8 @@ func (s *Scheduler) List(due time.Time, id int64, f func(*Message) bool) error {
 
 // ListRepeats calls f for the pending messages that were admitted with Repeat, in any order.
 func (s *Scheduler) ListRepeats(f func(*Message)) error {
-	var keys []string
 	s.mu.Lock()
-	for _, e := range s.byID {
-		if e.repeat {
-			keys = append(keys, e.key)
-		}
-	}
+	keys := slices.Collect(maps.Values(s.repeats))
 	s.mu.Unlock()
 	for _, key := range keys {
 		value, err := bucket.Get(s.cfg.Bucket, key)
@@ -335,12 +333,16 @@ func (s *Scheduler) scheduleLocked(e *entry) {
 
 func (s *Scheduler) addLocked(e *entry) {
 	s.byID[e.id], s.lastID = e, max(s.lastID, e.id)
+	if e.repeat {
+		s.repeats[e.id] = e.key
+	}
 	s.countLocked(e, 1)
 	s.addToLevelLocked(e)
 }
 
 func (s *Scheduler) removeLocked(e *entry) {
 	delete(s.byID, e.id)
+	delete(s.repeats, e.id)
 	s.countLocked(e, -1)
 	s.removeFromLevelLocked(e)
 	if e.postponements > 0 {
