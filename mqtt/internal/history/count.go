@@ -33,7 +33,7 @@ func (h *History) visit(ctx context.Context, seg Time, filter string, f func(*st
 		return err
 	}
 	defer func() { <-hs.readSlots }()
-	return h.each(seg, filter, 0, f)
+	return h.each(seg, filter, f)
 }
 
 // maximumCountedTopics limits the memory of CountBeyond. Further topics are taken to be within MaximumMessages.

@@ -4,8 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"math/rand/v2"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -165,4 +169,85 @@ func TestRecordsOfAMember(t *testing.T) {
 		}
 	})
 	expect(t, newSet(t, b, Config{}), "#", 0, "a1 a2 a3 a4")
+}
+
+// countingBucket counts the records that are read.
+type countingBucket struct {
+	bucket.Memory
+	reads atomic.Int64
+}
+
+func (b *countingBucket) Range(from, to string, f func(string, []byte) bool) error {
+	return b.Memory.Range(from, to, func(key string, value []byte) bool {
+		b.reads.Add(1)
+		return f(key, value)
+	})
+}
+
+func TestLastMessagesDoNotReadTheWholeHistory(t *testing.T) {
+	t.Parallel()
+	const messages = 40_000
+	b := new(countingBucket)
+	hs := newSet(t, b, Config{MaximumBytes: 1 << 20})
+	add(t, hs, "a0") // its last message is in the oldest segment
+	for i := range messages {
+		add(t, hs, fmt.Sprint("b", i))
+	}
+	expect(t, hs, "#", 1, fmt.Sprint("a0 b", messages-1))
+	if reads := b.reads.Load(); reads > messages/4 {
+		t.Errorf("%d records were read to find two of %d messages", reads, messages)
+	}
+}
+
+// Whatever is skipped, a reader returns the last messages of each topic and all later ones, and compaction keeps the former.
+func TestLastMessagesOfRandomHistories(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(30) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		last, topic := 1+random.IntN(20), "a"
+		hs := newSet(t, new(bucket.Memory), Config{MaximumBytes: 20_000 << random.IntN(5), MaximumMessages: last})
+		hs.opts.MaximumTopics = func() int { return 4 }
+		var all []string
+		publish := func() {
+			for range random.IntN(400) {
+				if random.IntN(15) == 0 {
+					topic = string(rune('a' + random.IntN(4)))
+				}
+				all = append(all, fmt.Sprint(topic, len(all)))
+				add(t, hs, all[len(all)-1])
+			}
+		}
+		tails := func() (want []string) {
+			counts := map[byte]int{}
+			for _, payload := range slices.Backward(all) {
+				if counts[payload[0]]++; counts[payload[0]] <= last {
+					want = append(want, payload)
+				}
+			}
+			slices.Reverse(want)
+			return want
+		}
+		publish()
+		want, earlier, r := tails(), len(all), hs.NewReader("#", hs.Latest())
+		r.LimitToLast(last, r.StartedAt)
+		publish()
+		var got []string
+		for after, until := Time(0), hs.Latest(); after < until; {
+			page, reached, err := r.Page(t.Context(), after, until)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i := range page {
+				got = append(got, string(page[i].Message().Payload))
+			}
+			after = reached
+		}
+		if r.Release(); !slices.Equal(got, append(want, all[earlier:]...)) {
+			t.Fatalf("seed %d: got %v, want %v and then %v", seed, got, want, all[earlier:])
+		}
+		if err := hs.configured()[0].compact(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, hs, "#", 0, strings.Join(tails(), " "))
+	}
 }

@@ -30,6 +30,7 @@ type Reader struct {
 	last      int
 	lastUntil Time
 	tails     map[string]topicTail       // nil until findTails has run
+	partial   map[string]topicTail       // the tails that findTails has found so far, while it runs
 	earliest  Time                       // earliest position in the tails
 	surplus   bool                       // there are older messages than those in the tails
 	memory    atomic.Pointer[tailMemory] // charged for the tails
@@ -124,7 +125,7 @@ func (r *Reader) scan(ctx context.Context, h *History, seg, after Time, f func(*
 	defer func() { <-hs.readSlots }()
 	clk, expired := hs.opts.Clock, h.expiredUntil()
 	now := clk.Now()
-	return h.each(seg, r.filter, max(after, expired), func(record *storedMessage) {
+	return h.eachWanted(seg, r.filter, max(after, expired), r.firstWanted, func(record *storedMessage) {
 		if record.time > expired && (record.expires == 0 || clk.Restored(record.expires) > now) && r.matches(record) {
 			f(record)
 		}
@@ -138,6 +139,25 @@ func (r *Reader) matches(record *storedMessage) bool {
 		(r.filter == "" || topics.Match(r.filter, record.topic)) && r.isInPart(record.topic) && r.isInTail(record)
 }
 
+// firstWanted returns a sequence timestamp before which the reader needs no message of a record's topic, from that record
+// on. A message's position is never after its sequence timestamp.
+func (r *Reader) firstWanted(record *storedMessage) Time {
+	if r.filter != "" && !topics.Match(r.filter, record.topic) || !r.isInPart(record.topic) {
+		return maxTime
+	}
+	if tail, found := r.partial[record.topic]; found && tail.messages == r.last && record.at < tail.from {
+		r.surplus = true
+		return maxTime
+	}
+	if tail, found := r.tails[record.topic]; found {
+		return tail.from
+	}
+	if r.tails != nil {
+		return r.lastUntil + 1
+	}
+	return 0
+}
+
 // isInTail reports whether a record is among the last of its topic. It returns true before findTails has run.
 func (r *Reader) isInTail(record *storedMessage) bool {
 	pos := r.positionOf(record)
@@ -148,20 +168,22 @@ func (r *Reader) isInTail(record *storedMessage) bool {
 	return found && pos >= tail.from
 }
 
-// findTails determines, once, where the last messages of each topic start. It scans all segments backward
-// down to after, unless the filter has no wildcard.
+// findTails determines, once, where the last messages of each topic start. It visits all segments backward
+// down to after, unless the filter has no wildcard, and seeks past the topics whose tails are complete.
 func (r *Reader) findTails(ctx context.Context, after Time) (err error) {
 	if r.tails != nil {
 		return nil
 	}
 	memory, limit := r.owner.newTailMemory(ctx), r.owner.opts.MaximumTopics()
 	defer func() {
+		r.partial = nil
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			r.tails = nil
 			memory.release()
 		}
 	}()
 	tails, earliest := make(map[string]topicTail), r.lastUntil+1
+	r.partial = tails
 	for w := r.newIterator(after, r.lastUntil, keysBackward); !w.exhausted() && tails[r.filter].messages < r.last; {
 		page, err := w.page(ctx)
 		if err != nil {

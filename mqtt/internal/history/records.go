@@ -216,16 +216,44 @@ func (r *storedMessage) parseValue(value []byte) (ok bool) {
 }
 
 // each calls f for the messages of a segment that may match a filter ("" for all), ordered by topic and then
-// by time. For a single topic it may skip those with a sequence timestamp up to after.
-func (h *History) each(seg Time, filter string, after Time, f func(*storedMessage)) error {
+// by time.
+func (h *History) each(seg Time, filter string, f func(*storedMessage)) error {
+	return h.eachWanted(seg, filter, 0, nil, f)
+}
+
+// readsPerSeek is how many records cost about as much as a seek in a local store. It is also the number of seeks after
+// which a segment requires one more record for each, because a remote store pays a round trip.
+const readsPerSeek = 8
+
+// eachWanted is like each, but may skip the messages with a sequence timestamp up to after. In a long series of one
+// topic, it may also skip to the timestamp that firstWanted returns for one of them. firstWanted may be nil.
+func (h *History) eachWanted(seg Time, filter string, after Time, firstWanted func(*storedMessage) Time, f func(*storedMessage)) error {
 	from, to := h.keysOf(seg, filter, after)
 	var r storedMessage
-	return h.owner.opts.Bucket.Range(from, to, func(key string, value []byte) bool {
-		if r.parse(h, key, value) {
-			f(&r)
+	for seeks := 0; from != ""; seeks++ {
+		topic, series, seekTo := "", 0, ""
+		err := h.owner.opts.Bucket.Range(from, to, func(key string, value []byte) bool {
+			if !r.parse(h, key, value) {
+				return true
+			}
+			if f(&r); r.topic != topic {
+				topic, series = r.topic, 0
+			}
+			series++
+			if firstWanted == nil || series%(readsPerSeek+seeks/readsPerSeek) != 0 || len(topic) >= topicInKey { // longer topics share keys
+				return true
+			}
+			if next := max(firstWanted(&r), after+1); next > r.at {
+				seekTo = h.messageKey(seg, topic, next)
+			}
+			return seekTo == ""
+		})
+		if err != nil {
+			return err
 		}
-		return true
-	})
+		from = seekTo
+	}
+	return nil
 }
 
 // keysOf returns the key range that each reads.
@@ -309,7 +337,7 @@ func (h *History) loadSegments() (segments []*segment, err error) {
 			break
 		}
 		seg := &segment{first: first, last: first, earliest: first}
-		err = h.each(first, "", 0, func(r *storedMessage) { seg.count(r.at, r.time, r.size) })
+		err = h.each(first, "", func(r *storedMessage) { seg.count(r.at, r.time, r.size) })
 		segments, next = append(segments, seg), first+1
 	}
 	return segments, err

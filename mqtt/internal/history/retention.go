@@ -226,7 +226,7 @@ func (h *History) removeIn(ctx context.Context, seg *segment, filter string, cho
 	}
 	var runs []struct{ first, last string }
 	left, inRun, freed := *seg, false, usage.New(seg.counted)
-	err = h.each(seg.first, filter, 0, func(r *storedMessage) {
+	err = h.each(seg.first, filter, func(r *storedMessage) {
 		was := inRun
 		if inRun = chosen(r); !inRun {
 			return

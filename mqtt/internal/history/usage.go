@@ -52,7 +52,7 @@ func (hs *Set) CountLevel(ctx context.Context, level string) error {
 			continue
 		}
 		found := usage.Totals{}
-		if err := h.each(seg.first, level+"/#", 0, func(r *storedMessage) {
+		if err := h.each(seg.first, level+"/#", func(r *storedMessage) {
 			if usage.Level(r.topic) == level {
 				found.Add(r.topic, r.size)
 			}
@@ -104,7 +104,7 @@ func (h *History) countSegment(ctx context.Context, seg *segment) error {
 }
 
 func (h *History) scanUsage(seg *segment, into usage.Totals) error {
-	return h.each(seg.first, "", 0, func(r *storedMessage) { into.Add(r.topic, r.size) })
+	return h.each(seg.first, "", func(r *storedMessage) { into.Add(r.topic, r.size) })
 }
 
 // usageOf returns what closed segments contribute to the totals. The caller holds writeSlot.
