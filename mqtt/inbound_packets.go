@@ -34,6 +34,18 @@ func (in *inbound) handlePackets(b []byte) (used int, err error) {
 		if used+n+size > len(b) {
 			return used, in.handlePartial(first, b[used+n:], n+size)
 		}
+		if packets.Type(first>>4) == packets.TypeSubscribe && used+n+size < len(b) {
+			together, err := in.subscribeTogether(b[used:])
+			if used += together; err != nil && !errors.Is(err, errOutboundClosed) {
+				return used, withCode(err)
+			}
+			if in.client.stopReason() != nil {
+				return used, nil
+			}
+			if together > 0 {
+				continue
+			}
+		}
 		frame := b[used : used+n+size]
 		used += n + size
 		in.traffic.in[first>>4].add(len(frame))

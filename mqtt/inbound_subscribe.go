@@ -1,10 +1,13 @@
 package mqtt
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -20,23 +23,83 @@ func (in *inbound) subscribe(pk *packets.Subscribe) error {
 	if err := in.reserveSubscriptions(len(pk.Subscriptions)); err != nil {
 		return err
 	}
-	ack, err := in.applySubscribe(pk)
-	if err != nil {
-		return err
+	return in.answerSubscribes(in.beginSubscribe(nil, pk))
+}
+
+// sharedCommitTime is how long SUBSCRIBE packets are added to one commit. It bounds the delay of the first SUBACK if
+// each needs a request to an ACL backend.
+const sharedCommitTime = 50 * time.Millisecond
+
+// subscribeTogether handles the SUBSCRIBE packets at the start of b with one commit, for a durable session, and returns
+// their size. It stops at a packet that needs any other treatment, which may be the first.
+func (in *inbound) subscribeTogether(b []byte) (used int, err error) {
+	c := in.client
+	if set := c.hooks(); in.session() == nil || in.subscribesInMemory() || set.onPacketRead != nil || set.onPacketProcessed != nil {
+		return 0, nil
 	}
-	if c.version == packets.V31 {
-		acceptAll(ack, pk)
+	in.handleAckBatch()
+	in.queueAcks() // replies are sent in the order of the requests
+	defer in.releaseMemory()
+	var batch *subscribeBatch
+	filters := make(map[string]bool)
+	isRepeated := func(sub packets.Subscription) bool { return filters[sub.Filter] } // it gets its retained messages again
+	for end := in.server.clock.After(sharedCommitTime); err == nil && in.server.clock.Now() < end && !c.Ending(); {
+		pk, size := in.peekSubscribe(b[used:])
+		if pk == nil || slices.ContainsFunc(pk.Subscriptions, isRepeated) {
+			break
+		}
+		for _, sub := range pk.Subscriptions {
+			filters[sub.Filter] = true
+		}
+		used += size
+		in.traffic.in[packets.TypeSubscribe].add(size)
+		if err = in.reserveSubscriptions(len(pk.Subscriptions)); err == nil {
+			batch, err = in.beginSubscribe(batch, pk)
+		}
+	}
+	return used, in.answerSubscribes(batch, err)
+}
+
+// peekSubscribe returns the SUBSCRIBE at the start of b and its size, or nil unless it is complete, valid and small.
+func (in *inbound) peekSubscribe(b []byte) (_ *packets.Subscribe, size int) {
+	first, n, size, err := packets.ScanHeader(b)
+	if size += n; err != nil || n == 0 || packets.Type(first>>4) != packets.TypeSubscribe || packets.CheckFlags(first) != nil ||
+		size > min(len(b), buffer.Large, in.maximumPacketSize) {
+		return nil, 0
+	}
+	decoded, err := packets.Decode(first, b[n:size], in.client.version)
+	if pk, ok := decoded.(*packets.Subscribe); ok && err == nil {
+		return pk, size
+	}
+	return nil, 0
+}
+
+// answerSubscribes finishes a batch, which may be nil, and sends its SUBACK packets. It returns next, the error of the
+// packet that follows the batch, unless it has one of its own.
+func (in *inbound) answerSubscribes(batch *subscribeBatch, next error) error {
+	if batch == nil {
+		return next
+	}
+	if err := in.finishSubscribes(batch); err != nil {
+		return err
 	}
 	if !in.checkLeaseOrStop() { // retained messages follow, and are stale if another server has taken over
-		return nil
+		return next
 	}
-	in.reportPendingRetained(&pk.Properties, &ack.Properties)
-	if err := c.appendPacket(ack); err != nil {
-		return err
+	c := in.client
+	for i := range batch.requests {
+		r := &batch.requests[i]
+		if c.version == packets.V31 {
+			acceptAll(r.ack, r.received)
+		}
+		in.reportPendingRetained(&r.received.Properties, &r.ack.Properties)
+		if err := c.appendPacket(r.ack); err != nil {
+			return cmp.Or(next, err)
+		}
 	}
 	in.session().pump(c)
 	in.requestSharedIfJoined()
-	return nil
+	return next
 }
 
 // subscribesInMemory reports whether a SUBSCRIBE does not wait for the store.
@@ -62,14 +125,44 @@ func acceptAll(ack *packets.Suback, pk *packets.Subscribe) {
 	}
 }
 
+// subscribeBatch holds the SUBSCRIBE packets that have taken effect in memory, and share a commit.
+type subscribeBatch struct {
+	requests []subscribeRequest
+	changes  storeChanges
+	epoch    uint64 // Server.accessEpoch before the first was authorized
+}
+
+// subscribeRequest is one packet of a subscribeBatch.
+type subscribeRequest struct {
+	received, local, full *packets.Subscribe // as it arrived, after the hooks, and with the tenant's prefix
+	hooks                 *hookSet
+	ack                   *packets.Suback
+	reasons               reasonList
+	granted               []*subscription
+	replaced              []*subscription // for each of granted, or nil; only for a durable session
+	failure               error           // why it was not stored, or nil
+}
+
 // applySubscribe adds the subscriptions that are granted, and returns the SUBACK.
 func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error) {
-	c, s := in.client, in.server
-	if err := c.checkSubscribe(pk); err != nil {
+	batch, err := in.beginSubscribe(nil, pk)
+	if err != nil {
 		return nil, err
 	}
-	epoch := s.accessEpoch.Load()
-	set := c.hooks()
+	return batch.requests[0].ack, in.finishSubscribes(batch)
+}
+
+// beginSubscribe adds the subscriptions that are granted in memory, and adds the packet to a batch, which it creates if
+// that is nil. After an error the batch is unchanged. The caller must pass it to finishSubscribes.
+func (in *inbound) beginSubscribe(batch *subscribeBatch, pk *packets.Subscribe) (*subscribeBatch, error) {
+	c, s := in.client, in.server
+	if err := c.checkSubscribe(pk); err != nil {
+		return batch, err
+	}
+	if batch == nil {
+		batch = &subscribeBatch{epoch: s.accessEpoch.Load()}
+	}
+	received, set := pk, c.hooks()
 	if set.onSubscribe != nil {
 		start := s.clock.Now()
 		pk = set.changeSubscribe(c, pk)
@@ -120,27 +213,57 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 		granted = append(granted, sub)
 		in.joinedShare = in.joinedShare || shared
 	}
-	switch err := in.addSubscriptions(granted); {
-	case unknownOutcome(err), err != nil && c.version == packets.V31: // no code can express this, so disconnect and let the client retry
-		return nil, storeRefusal(err)
-	case err != nil:
-		err = storeRefusal(err)
-		for i := range ack.Codes {
-			if !ack.Codes[i].Failed() {
-				ack.Codes[i] = codeFor(err)
-				reasons.add(local.Subscriptions[i].Filter, err)
-				c.reportRefusedSubscription(pk.Subscriptions[i].Filter, err)
-			}
+	var replaced []*subscription
+	for _, sub := range granted {
+		if !in.subscribesInMemory() {
+			replaced = append(replaced, in.session().subscriptionTo(sub.filter))
+		}
+		s.subscribe(in.session(), sub, &batch.changes)
+	}
+	batch.requests = append(batch.requests, subscribeRequest{
+		received: received, local: local, full: pk, hooks: set, ack: ack, reasons: reasons, granted: granted, replaced: replaced,
+	})
+	return batch, nil
+}
+
+// finishSubscribes waits until a batch is stored, and completes its SUBACK packets. After an error they must not be sent.
+func (in *inbound) finishSubscribes(batch *subscribeBatch) error {
+	c := in.client
+	defer func() {
+		for i := range batch.requests {
+			in.session().releaseUnused(batch.requests[i].full.Subscriptions)
+		}
+	}()
+	if err := in.storeSubscriptions(batch); unknownOutcome(err) || err != nil && c.version == packets.V31 {
+		return storeRefusal(err) // no code can express this, so disconnect and let the client retry
+	}
+	in.server.recheckSince(c, batch.epoch)
+	var granted []*subscription
+	for i := range batch.requests {
+		r := &batch.requests[i]
+		if r.failure != nil {
+			r.refuseGranted(c, storeRefusal(r.failure))
+		}
+		if c.problemInformation {
+			r.ack.Properties.ReasonString = truncateReason(r.reasons.text)
+		}
+		for _, notify := range r.hooks.onSubscribed {
+			notify(c, r.full, r.ack.Codes)
+		}
+		granted = append(granted, r.granted...)
+	}
+	return in.replaceHistorySubscriptions(granted)
+}
+
+// refuseGranted changes the SUBACK, so that it refuses all filters.
+func (r *subscribeRequest) refuseGranted(c *Client, err error) {
+	for i, code := range r.ack.Codes {
+		if !code.Failed() {
+			r.ack.Codes[i] = codeFor(err)
+			r.reasons.add(r.local.Subscriptions[i].Filter, err)
+			c.reportRefusedSubscription(r.full.Subscriptions[i].Filter, err)
 		}
 	}
-	if c.problemInformation {
-		ack.Properties.ReasonString = truncateReason(reasons.text)
-	}
-	s.recheckSince(c, epoch)
-	for _, notify := range set.onSubscribed {
-		notify(c, pk, ack.Codes)
-	}
-	return ack, in.replaceHistorySubscriptions(granted)
 }
 
 // replaceHistorySubscriptions removes the session's earlier $history subscriptions for the filters of new ones. A client
@@ -325,37 +448,44 @@ func (in *inbound) unsubscribe(pk *packets.Unsubscribe) error {
 	return in.client.appendPacket(ack)
 }
 
-// addSubscriptions adds the granted subscriptions and, for a durable session, waits until they are stored. On
-// error all of them are reverted. If the outcome of the commit is unknown, some may reappear after a crash.
-func (in *inbound) addSubscriptions(granted []*subscription) error {
-	s, sess := in.server, in.session()
-	if sess.backlog == nil || len(granted) == 0 {
-		for _, sub := range granted {
-			s.subscribe(sess, sub, nil)
+// storeSubscriptions waits until the subscriptions of a durable session are stored. On error, it reverts the requests
+// that have failed, and sets their failure. If the outcome of the commit is unknown, some may reappear after a crash.
+func (in *inbound) storeSubscriptions(batch *subscribeBatch) error {
+	if in.subscribesInMemory() || !slices.ContainsFunc(batch.requests, func(r subscribeRequest) bool { return len(r.granted) > 0 }) {
+		return nil
+	}
+	err := in.awaitStore(&batch.changes)
+	if err == nil {
+		return nil
+	}
+	var failed, replaced []*subscription
+	unstored := make(map[*subscription]bool)
+	wasStored := func(sub, old *subscription) bool { return sub.repeats(old) && !unstored[old] }
+	for i := range batch.requests {
+		r := &batch.requests[i]
+		if errors.Is(err, ErrStoreFull) && slices.EqualFunc(r.granted, r.replaced, wasStored) {
+			continue
 		}
+		r.failure, failed, replaced = err, append(failed, r.granted...), append(replaced, r.replaced...)
+		for _, sub := range r.granted {
+			unstored[sub] = true
+		}
+	}
+	if len(failed) == 0 {
 		return nil
 	}
-	var changes storeChanges
-	before := make([]*subscription, len(granted))
-	for i, sub := range granted {
-		before[i] = sess.subscriptionTo(sub.filter)
-		s.subscribe(sess, sub, &changes)
-	}
-	err := in.awaitStore(&changes)
-	if err == nil || errors.Is(err, ErrStoreFull) && slices.EqualFunc(granted, before, (*subscription).repeats) { // then they are already stored
-		return nil
-	}
+	s, sess := in.server, in.session()
 	var undone storeChanges
-	for i, sub := range slices.Backward(granted) { // in reverse, since a filter may occur twice
-		if before[i] != nil {
-			s.subscribe(sess, before[i].clone(), &undone)
+	for i, sub := range slices.Backward(failed) { // in reverse, since a filter may occur twice
+		if replaced[i] != nil {
+			s.subscribe(sess, replaced[i].clone(), &undone)
 		} else {
 			s.unsubscribe(sess, sub.filter, &undone)
 		}
 	}
-	if changes.stored {
-		if failed := in.awaitStore(&undone); failed != nil {
-			return errors.New("cannot roll back a subscription: " + failed.Error())
+	if batch.changes.stored {
+		if failure := in.awaitStore(&undone); failure != nil {
+			return errors.New("cannot roll back a subscription: " + failure.Error())
 		}
 	}
 	return err
