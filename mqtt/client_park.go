@@ -70,6 +70,7 @@ type parker struct {
 	mu             sync.Mutex
 	slots          socket.Table[*Client]
 	awake          map[*Client]struct{}
+	hungUp         []*Client   // see wakeLater; nil unless a goroutine wakes them
 	wave           int         // parks since memory was last returned to the operating system
 	waveAtLastScan int         // value of wave at the previous scan
 	pausedScans    *time.Timer // the timer of scanLoop while pauseScans has stopped or slowed it; otherwise nil
@@ -102,7 +103,7 @@ func (s *Server) startParker() *parker {
 // on exit.
 func (p *parker) startLoop() {
 	p.clockOffset = socket.Now() - time.Duration(p.server.clock.Now())
-	p.loop.Poller, p.loop.Go = p.poller, p.server.spawn
+	p.loop.Poller, p.loop.Defers, p.loop.Go = p.poller, true, p.server.spawn
 	p.loop.NewHandler = func() socket.Handler { return &loopHandler{parker: p} }
 	p.loop.Stopped = func(err error) {
 		if err != nil {
@@ -340,7 +341,7 @@ func (in *inbound) park() bool {
 	}
 	c.inbound = in.aliases
 	in.parkAcks()
-	tried, armed := p.arm(c, t)
+	tried, armed := p.arm(c, t, p.poller)
 	if !tried {
 		in.resumeAcks()
 		return false
@@ -360,16 +361,16 @@ func (in *inbound) park() bool {
 	return false
 }
 
-// arm registers a connection with the poller. Once tried is true, other goroutines may wake the connection.
+// arm registers a connection with a poller. Once tried is true, other goroutines may wake the connection.
 // It does not try while a write is in progress.
-func (p *parker) arm(c *Client, t socket.Parkable) (tried, armed bool) {
+func (p *parker) arm(c *Client, t socket.Parkable, poller *socket.Poller) (tried, armed bool) {
 	o := &c.out
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.writing {
 		return false, false
 	}
-	err := t.Park(p.poller, func(fd int32, again bool) (generation uint32) {
+	err := t.Park(poller, func(fd int32, again bool) (generation uint32) {
 		tried = true
 		c.fd = fd
 		generation = p.claimSlot(fd, c, !again)
@@ -419,6 +420,37 @@ func (c *Client) wake(ticket *wakeTicket) {
 	if !c.server.spawn(func() { c.server.resumeReading(c, ticket).serve() }) {
 		ticket.markStarted()
 		_ = c.conn.Close() // the server has stopped
+	}
+}
+
+// wakeLater wakes a connection that has ended together with many others. Closing thousands takes a large part of a second,
+// for which neither the loop nor the goroutines of other connections may wait.
+func (p *parker) wakeLater(c *Client) {
+	p.mu.Lock()
+	isFirst := p.hungUp == nil
+	p.hungUp = append(p.hungUp, c)
+	p.mu.Unlock()
+	if isFirst && !p.server.spawn(p.wakeHungUp) {
+		p.wakeHungUp()
+	}
+}
+
+// wakeHungUp wakes one connection after another, until none is left.
+func (p *parker) wakeHungUp() {
+	for {
+		p.mu.Lock()
+		list := p.hungUp
+		if p.hungUp = []*Client{}; len(list) == 0 {
+			p.hungUp = nil
+		}
+		p.mu.Unlock()
+		if len(list) == 0 {
+			return
+		}
+		for _, c := range list {
+			c.wake(nil)
+			runtime.Gosched() // so that few of their goroutines are ahead of any other
+		}
 	}
 }
 

@@ -35,7 +35,12 @@ type loopState struct {
 	awake    bool         // the inline reader's connection is in parker.awake
 	yields   bool         // a PUBLISH yields to the connections that have goroutines; see arrivals
 	activity socket.Activity
+	ackReads uint8 // consecutive reads of PUBACKs that could have waited, up to readsToDefer
 }
+
+// readsToDefer is the number of such reads after which a connection is parked in socket.Loop.Deferred. A device that
+// acknowledges a command and then replies never reaches it.
+const readsToDefer = 16
 
 // errParkedInLoop replaces errParked if the reader must not be used anymore, not even to recycle it.
 var errParkedInLoop = errors.New("the connection is parked in the event loop")
@@ -46,6 +51,8 @@ func (h *loopHandler) Ready(t *socket.Turn, e socket.Event) {
 	keepsOrder := t.UnderLoad() || h.last.hasStarted()
 	switch {
 	case c == nil:
+	case e.Hangup && t.InMassHangup():
+		h.parker.wakeLater(c)
 	case !keepsOrder || !t.MayRun(e, c.transport) || c.session.Load() == nil:
 		h.Flush()
 		h.last = &wakeTicket{previous: h.last}
@@ -185,8 +192,7 @@ func (in *inbound) recordRead(fresh int, silence time.Duration) {
 	}
 }
 
-// belongsInLoop counts a read. The input of a quiet client can wait for the loop's next round, and so can
-// acknowledgments for which no message is queued.
+// belongsInLoop counts a read. While many quiet clients send, acknowledgments for which no message is queued can wait.
 func (in *inbound) belongsInLoop(read socket.Read) bool {
 	p := in.server.parker.Load()
 	load := &p.loop.Load
@@ -194,7 +200,12 @@ func (in *inbound) belongsInLoop(read socket.Read) bool {
 	if in.quiet {
 		load.Batching.Count(read.Now)
 	}
-	read.Batched = load.Batching.Active(read.Now) && (in.quiet || onlyPubacks(in.buf) && in.session().queueLevel.Load() == levelEmpty)
+	isActive := load.Batching.Active(read.Now)
+	canWait := isActive && onlyPubacks(in.buf) && in.session().queueLevel.Load() == levelEmpty && !in.server.current.Load().DisableBatching
+	if in.loop.ackReads = min(in.loop.ackReads+1, readsToDefer); !canWait {
+		in.loop.ackReads = 0
+	}
+	read.Batched = canWait || isActive && in.quiet
 	if t := packets.Type(in.buf[0] >> 4); !read.Batched && t >= packets.TypePuback && t <= packets.TypePubcomp {
 		read.Size = min(read.Size, buffer.Small) * ackWeight
 	}
@@ -268,8 +279,12 @@ func (in *inbound) parkInLoop() bool {
 		in.parkAcks()
 	}
 	tried, armed := true, true
-	if state.turn == nil || !socket.IsBare(c.transport) || !p.reclaimSlot(state.event, c, keep && !state.awake) {
-		tried, armed = p.arm(c, t)
+	poller, deferred := p.poller, state.ackReads == readsToDefer && p.loop.Deferred() != nil && socket.CanBeBare(c.transport)
+	if deferred {
+		poller = p.loop.Deferred()
+	}
+	if state.turn == nil || deferred != state.event.Deferred || !socket.IsBare(c.transport) || !p.reclaimSlot(state.event, c, keep && !state.awake) {
+		tried, armed = p.arm(c, t, poller)
 	}
 	if !tried {
 		c.reader.Store(nil)

@@ -317,3 +317,79 @@ func TestSlowHooksSuspendTheLoop(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAReceiverThatAcknowledgesIsDeferred(t *testing.T) {
+	t.Setenv(socket.BatchingVariable, string(socket.BatchingAlways))
+	s, addr := parkServer(t)
+	sub := dialPeer(t, addr, packets.Connect{ClientID: "sub", CleanStart: true})
+	sub.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t", QoS: 1}}})
+	sub.expect(packets.TypeSuback)
+	c, _ := s.Client("sub")
+	// isDeferred takes the reader's role, to see where the last event came from.
+	isDeferred := func() (deferred, known bool) {
+		if !c.parked.CompareAndSwap(true, false) {
+			return false, false
+		}
+		if in := c.reader.Load(); in != nil {
+			deferred, known = in.loop.event.Deferred, true
+		}
+		s.parker.Load().markAwake(c)
+		c.continueAlone(0)
+		return deferred, known
+	}
+	acknowledge := func() {
+		if err := s.Publish("t", nil, false, 1); err != nil {
+			t.Fatal(err)
+		}
+		before := c.lastReceived.Load()
+		sub.send(&packets.Puback{PacketID: sub.expect(packets.TypePublish).(*packets.Publish).PacketID})
+		eventually(t, "the PUBACK is read", func() bool { return c.lastReceived.Load() != before })
+	}
+	ping := func() {
+		sub.send(&packets.Pingreq{})
+		sub.expect(packets.TypePingresp)
+	}
+	for range 2 {
+		eventually(t, "its PUBACKs are deferred", func() bool {
+			acknowledge()
+			deferred, _ := isDeferred()
+			return deferred
+		})
+		eventually(t, "its other packets are read at once", func() bool {
+			ping()
+			deferred, known := isDeferred()
+			return known && !deferred
+		})
+	}
+}
+
+func TestMassHangupLosesNothing(t *testing.T) {
+	t.Parallel()
+	s, addr := parkServer(t)
+	sub := dialPeer(t, addr, packets.Connect{ClientID: "sub", CleanStart: true})
+	sub.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t"}}})
+	sub.expect(packets.TypeSuback)
+	peers := make([]*socketPeer, 200)
+	for i := range peers {
+		peers[i] = dialPeer(t, addr, packets.Connect{ClientID: fmt.Sprint(i), CleanStart: true})
+	}
+	for i := range peers {
+		park(t, s, fmt.Sprint(i))
+	}
+	p := s.parker.Load()
+	p.mu.Lock() // the loop waits at its first event, so that the next poll finds the others
+	for _, peer := range peers {
+		peer.send(&packets.Publish{Topic: "t"})
+		peer.Close()
+	}
+	p.mu.Unlock()
+	for range peers {
+		sub.expect(packets.TypePublish)
+	}
+	eventually(t, "all sessions end", func() bool {
+		p.mu.Lock()
+		isDone := p.hungUp == nil
+		p.mu.Unlock()
+		return isDone && s.SessionCount() == 1
+	})
+}

@@ -45,7 +45,8 @@ func (p *Pollers) Close() {
 	}
 }
 
-// SetBatching sets whether quiet clients may be read in rounds, which is the default. p may be nil.
+// SetBatching sets whether many quiet clients put the loop under load, so that their input shares writes.
+// That is the default. p may be nil.
 func (p *Pollers) SetBatching(enabled bool) {
 	if p != nil {
 		p.unbatched.Store(!enabled)
@@ -108,7 +109,7 @@ func (p *Pollers) stopped(error) {
 // loopHandler implements socket.Handler.
 type loopHandler struct {
 	*Pollers
-	corked []*writer // the links that have input of this round
+	corked []*writer // the links that have input of this poll
 }
 
 // Ready reads the client's input, inline or on a new goroutine.
@@ -116,7 +117,7 @@ func (h *loopHandler) Ready(t *socket.Turn, e socket.Event) {
 	switch c := h.clientOf(e); {
 	case c == nil || !c.claimReader():
 	case t.MayRun(e, c.transport):
-		if w := c.link.w; t.InRound() && !slices.Contains(h.corked, w) {
+		if w := c.link.w; t.UnderLoad() && !slices.Contains(h.corked, w) {
 			w.cork()
 			h.corked = append(h.corked, w)
 		}
@@ -129,7 +130,7 @@ func (h *loopHandler) Ready(t *socket.Turn, e socket.Event) {
 	}
 }
 
-// Flush lets each link send the input of a round in one write.
+// Flush lets each link send the input of a poll in one write.
 func (h *loopHandler) Flush() {
 	for _, w := range h.corked {
 		w.uncork()
@@ -155,7 +156,7 @@ func (c *client) recordRead(n int) {
 	}
 }
 
-// belongsInLoop counts a read. Unlike the broker, an edge does not delay an active subscriber's acknowledgments, since
+// belongsInLoop counts a read. Unlike the broker, an edge does not defer an active subscriber's acknowledgments, since
 // it cannot tell whether queued messages wait for them.
 func (p *Pollers) belongsInLoop(c *client, n int) bool {
 	load, now := &p.loop.Load, socket.Now()

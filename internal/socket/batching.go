@@ -30,8 +30,8 @@ const (
 	batchingWindow = 100 * time.Millisecond
 	batchingTime   = 500 * time.Millisecond
 
-	// roundsRate is the rate from which a Loop's rounds save enough CPU time to be worth their latency.
-	roundsRate = 2500
+	// fleetRate is the rate from which a Loop is under load, and defers acknowledgments.
+	fleetRate = 2500
 )
 
 // BatchingMode overrides the measurement of the load. If it is not empty, every client counts as quiet.

@@ -30,26 +30,21 @@ func TestBatchingNeedsSustainedLoad(t *testing.T) {
 	}
 }
 
-func TestOnlyDeferrableInputWaitsForRounds(t *testing.T) {
+func TestAFleetAndItsReceiversStayInTheLoop(t *testing.T) {
 	t.Parallel()
 	const now = time.Second
 	l := Load{Batching: Batching{Mode: BatchingAlways}}
 	staysInline := func(size int, batched bool) bool {
-		return new(Activity).Record(&l, Read{Now: now, Silence: time.Millisecond, Size: size, Inline: true, Batched: batched})
+		a := Activity{rapid: rapidLead}
+		return a.Record(&l, Read{Now: now, Size: size, Inline: true, Batched: batched})
 	}
 	for range 2 * busySenders {
-		if !staysInline(100, true) || !l.inRounds(now) {
-			t.Fatal("quiet clients are not served in rounds")
+		if !staysInline(100, true) || l.isBusy(now) {
+			t.Fatal("rapid acknowledgments leave the loop, or make it busy")
 		}
 	}
 	if staysInline(100, false) || staysInline(smallRead+1, true) {
-		t.Error("an active client, or a large read, stays in the loop")
-	}
-	for range busySenders {
-		staysInline(100, false)
-	}
-	if l.inRounds(now) || !staysInline(100, false) {
-		t.Error("many active clients wait for rounds")
+		t.Error("a rapid publisher, or a large read, stays in the loop")
 	}
 	if l.Suspend(now); staysInline(100, true) {
 		t.Error("slow readers stay in the loop")

@@ -13,8 +13,7 @@ import (
 // A slow reader is no reason to stop: it may have lost its CPU, and batching is then needed most. Slow readers only
 // make the loop ask how much of their time is spent in hooks, which is too expensive to measure all the time.
 type Load struct {
-	// Batching counts the reads of quiet clients. While it is active, and unless other clients make the loop busy, the
-	// loop polls in rounds.
+	// Batching counts the reads of quiet clients.
 	Batching Batching
 
 	interval   atomic.Int64 // the number of the current busyInterval
@@ -65,17 +64,12 @@ func Now() time.Duration { return time.Since(processStart) }
 // Inline reports whether readers run inline, which they do unless that is suspended.
 func (l *Load) Inline(now time.Duration) bool { return int64(now) >= l.resumeAt.Load() }
 
-// isBusy reports whether so many clients that are not quiet send that all of them run inline, and without rounds.
+// isBusy reports whether so many clients that are not quiet send that all of them run inline.
 func (l *Load) isBusy(now time.Duration) bool { return int64(now) < l.busyUntil.Load() }
 
 // isHigh reports whether the loop serves many clients of either kind.
 func (l *Load) isHigh(now time.Duration) bool {
 	return l.Inline(now) && (l.isBusy(now) || l.Batching.Active(now))
-}
-
-// inRounds reports whether the loop serves only clients that can wait for the next round.
-func (l *Load) inRounds(now time.Duration) bool {
-	return l.Inline(now) && !l.isBusy(now) && l.Batching.Active(now)
 }
 
 // SetBusy makes the loop busy until the given time at least.
@@ -178,7 +172,7 @@ type Read struct {
 	Silence time.Duration // since the previous read
 	Size    int
 	Inline  bool // the reader runs inline
-	Batched bool // Batching is active, and the input can wait for the next round
+	Batched bool // Batching is active, and the input is that of a quiet client, or acknowledges such input
 }
 
 // Record counts a read. If it returns false, the connection is better served by its own goroutine.
@@ -191,7 +185,7 @@ func (a *Activity) Record(l *Load, r Read) bool {
 		l.countSender(r.Now, a)
 	}
 	isRapid := a.countRapid(r)
-	needsOwnPace := !r.Batched && !l.isBusy(r.Now) && (isRapid || l.Batching.Active(r.Now))
+	needsOwnPace := isRapid && !r.Batched && !l.isBusy(r.Now)
 	if r.Size > smallRead || needsOwnPace || !l.Inline(r.Now) {
 		a.Reset()
 		return false

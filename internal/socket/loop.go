@@ -16,18 +16,20 @@ import (
 //
 // One worker waits for events. While it cannot keep up, more workers poll too, up to one per CPU.
 //
-// For a fleet of quiet clients (see Batching), even waking that worker for each packet costs more than the packet. It
-// then works in rounds: it sleeps on a timer, and polls once per roundTime.
+// A fleet of quiet clients (see Batching) causes as many acknowledgments as messages, and waking that worker for one costs
+// more than handling it. So the sockets that only acknowledge can be parked in a second poller; see Loop.Deferred.
 type Loop struct {
 	Load
 
 	// These are set before Start.
 	Poller     *Poller
+	Defers     bool                // see Deferred
 	NewHandler func() Handler      // called once for each worker
 	Go         func(f func()) bool // starts a goroutine, or returns false if the owner has stopped
 	Stopped    func(err error)     // called after the last worker has stopped; err is nil if the poller was closed
 
-	releaseTimer func() // of the first worker's guard
+	deferred     *deferredPoller // nil without Defers
+	releaseTimer func()          // of the first worker's guard
 
 	mu      sync.Mutex
 	running int       // workers
@@ -49,6 +51,7 @@ type Event struct {
 	FD         int32
 	Generation uint32 // as passed to Park
 	Hangup     bool   // the peer has closed or reset the connection
+	Deferred   bool   // the socket is parked in Loop.Deferred
 }
 
 const (
@@ -56,8 +59,8 @@ const (
 	maxEvents = 128
 	// longPass is how long the events of one poll must take for another worker to start, or to keep running.
 	longPass = 500 * time.Microsecond
-	// roundTime is the time between two polls while the loop works in rounds.
-	roundTime = time.Millisecond
+	// massHangups is the number of hangups in one poll from which many more are likely to follow.
+	massHangups = 32
 	// maxInlineWait is how long an event may have waited and still be handled inline, under light load. Later ones get
 	// goroutines, so that the delays of several slow readers do not add up.
 	maxInlineWait = time.Millisecond
@@ -76,8 +79,8 @@ type worker struct {
 	meanIdle   time.Duration // the moving average of the time in a poll
 	inline     bool          // readers ran inline at the time of the poll
 	loaded     bool          // see Load.isHigh
-	inRound    bool          // that poll was a round
-	full       bool          // it may have left events
+	deferred   bool          // the events are those of Loop.Deferred
+	hangups    int           // among the events of that poll
 
 	// Replaced readers use these too.
 	mu        sync.Mutex
@@ -87,10 +90,22 @@ type worker struct {
 
 // Start starts the loop, which runs until the poller is closed or fails.
 func (l *Loop) Start() {
-	l.running, l.Batching.Mode, l.Batching.Rate = 1, ForcedBatching(), roundsRate
+	l.running, l.Batching.Mode, l.Batching.Rate = 1, ForcedBatching(), fleetRate
+	if l.Defers {
+		l.deferred = newDeferredPoller(l.Poller)
+	}
 	w := l.newWorker(false)
 	l.releaseTimer = w.guard.timer.UseKernel(OwnThread, l.Go)
 	w.start()
+}
+
+// Deferred returns the poller for sockets whose input can wait for up to 2 ms, or nil if the loop has none. Only sockets
+// that can be bare may be parked in it.
+func (l *Loop) Deferred() *Poller {
+	if l.deferred == nil {
+		return nil
+	}
+	return l.deferred.poller
 }
 
 func (l *Loop) newWorker(additional bool) *worker {
@@ -171,6 +186,7 @@ func (w *worker) stop(err error) {
 	last, err := l.running == 0, l.err
 	l.mu.Unlock()
 	if last {
+		l.deferred.close()
 		l.Stopped(err)
 	}
 }
@@ -196,13 +212,16 @@ func (w *worker) run() {
 // poll gets the next events. It returns false if the worker must stop.
 func (w *worker) poll() (more bool, err error) {
 	l, now := w.loop, Now()
+	if w.polledAt != 0 && !w.deferred { // they extend the pass, once
+		w.events = l.deferred.poll(&w.buffer, now)
+	}
+	if w.deferred = len(w.events) > 0; w.deferred {
+		return true, nil
+	}
 	lastPass := now - w.polledAt
-	w.inRound = !w.additional && l.inRounds(now)
-	switch pause := w.polledAt + roundTime - now; {
+	switch {
 	case w.polledAt == 0: // it has just started
 		lastPass = 0
-	case w.inRound && !w.full && pause > 0:
-		l.Poller.sleep(pause)
 	case w.loaded && lastPass >= longPass:
 		l.addWorker()
 		runtime.Gosched() // other goroutines would otherwise wait until the runtime preempts this one
@@ -212,11 +231,17 @@ func (w *worker) poll() (more bool, err error) {
 	case w.meanIdle > StallTime/2: // the next Begin is unlikely to come before the timer expires
 		w.guard.timer.Stop()
 	}
-	w.events, more, err = l.Poller.poll(&w.buffer, !w.additional && !w.inRound)
+	w.events, more, err = l.Poller.poll(&w.buffer, !w.additional)
+	w.events, w.hangups = l.deferred.removeOwnEvents(w.events), 0
+	for _, e := range w.events {
+		if e.Hangup {
+			w.hangups++
+		}
+	}
 	w.polledAt = Now()
 	w.waitedFrom = w.polledAt - lastPass
 	w.meanIdle += (min(w.polledAt-now, 4*StallTime) - w.meanIdle) / 16
-	w.inline, w.loaded, w.full = l.Inline(w.polledAt), l.isHigh(w.polledAt), len(w.events) == maxEvents
+	w.inline, w.loaded = l.Inline(w.polledAt), l.isHigh(w.polledAt)
 	return more, err
 }
 
@@ -242,8 +267,8 @@ func (t *Turn) MayRun(e Event, transport Transport) bool {
 // must be called before Run.
 func (t *Turn) UnderLoad() bool { return t.worker.loaded }
 
-// InRound reports whether the events are those of a round. It must be called before Run.
-func (t *Turn) InRound() bool { return t.worker.inRound }
+// InMassHangup reports whether many connections have ended at once, as when a proxy exits. It must be called before Run.
+func (t *Turn) InMassHangup() bool { return t.worker.hangups >= massHangups }
 
 // Run calls a connection's reader inline. From then on the worker may pass to another goroutine, so the caller must
 // not use its Handler's state again, except through Locked.

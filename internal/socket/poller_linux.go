@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 	"unsafe"
 )
 
@@ -13,10 +14,10 @@ import (
 // Go's own poller waits for the epoll descriptor like for any socket, so a parked connection wakes as quickly as one
 // with a blocked reader.
 type Poller struct {
+	fd     int32 // valid until Close
 	file   *os.File
 	raw    syscall.RawConn
 	closed atomic.Bool
-	waiter waiter
 }
 
 // A socket is armed for one event, or for each arrival of input.
@@ -26,18 +27,21 @@ const (
 )
 
 // NewPoller returns a poller with no sockets yet.
-func NewPoller() (*Poller, error) {
+func NewPoller() (*Poller, error) { return newPoller(true) }
+
+// newPoller returns a poller. Unless canWait is true, Go's poller does not watch it, so that its events wake no thread.
+func newPoller(canWait bool) (*Poller, error) {
 	fd, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, os.NewSyscallError("epoll_create1", err)
 	}
-	// os.NewFile registers only non-blocking descriptors with Go's poller, which must get only the waiter's duplicate.
-	p := &Poller{file: os.NewFile(uintptr(fd), "parked connections")}
-	if p.raw, err = p.file.SyscallConn(); err == nil {
-		err = os.NewSyscallError("fcntl", syscall.SetNonblock(fd, true))
-	}
+	err = os.NewSyscallError("fcntl", syscall.SetNonblock(fd, canWait)) // os.NewFile registers only non-blocking descriptors
+	p := &Poller{fd: int32(fd), file: os.NewFile(uintptr(fd), "parked connections")}
 	if err == nil {
-		_, err = p.waitOn(forEvents)
+		p.raw, err = p.file.SyscallConn()
+	}
+	if err == nil && canWait {
+		err = p.file.SetReadDeadline(time.Time{}) // fails unless Go's poller has accepted it
 	}
 	if err != nil {
 		p.Close()
@@ -120,7 +124,7 @@ func (p *Poller) poll(b *eventBuffer, wait bool) (events []Event, more bool, err
 		b.onReady = func(epoll uintptr) bool { b.fill(epoll); return b.n > 0 || b.err != nil }
 	}
 	if wait {
-		err = p.awaitEvents(b)
+		err = p.raw.Read(b.onReady)
 	} else {
 		err = p.raw.Control(b.onControl)
 	}
@@ -149,6 +153,5 @@ func readyNow(epoll uintptr, events []syscall.EpollEvent) (int, error) {
 // Close closes the poller, which makes Wait return.
 func (p *Poller) Close() {
 	p.closed.Store(true)
-	p.waiter.close()
 	_ = p.file.Close() // the error cannot be handled
 }

@@ -18,7 +18,15 @@ func (*Poller) arm(int32, uint32, uint32, bool) error { return nil }
 
 func (*Poller) poll(*eventBuffer, bool) ([]Event, bool, error) { return nil, false, nil }
 
-func (*Poller) sleep(time.Duration) {}
+type deferredPoller struct{ poller *Poller }
+
+func newDeferredPoller(*Poller) *deferredPoller { return nil }
+
+func (*deferredPoller) poll(*eventBuffer, time.Duration) []Event { return nil }
+
+func (*deferredPoller) removeOwnEvents(events []Event) []Event { return events }
+
+func (*deferredPoller) close() {}
 
 // Wait returns at once.
 func (*Poller) Wait(func(fd int32, generation uint32)) error { return nil }

@@ -47,11 +47,14 @@ var (
 )
 
 // Park makes the socket bare and registers it with the poller, with the generation that register returns.
-// again is true if the poller already has the descriptor. There must be no concurrent write.
+// again is true if a poller already has the descriptor. There must be no concurrent write.
 func (s *socket) Park(poller *Poller, register func(fd int32, again bool) (generation uint32)) error {
 	return s.Strip(s.unregister, func(fd int) error {
-		again := s.poller.Swap(poller) != nil
-		err := poller.arm(int32(fd), register(int32(fd), again), eachEvent, again)
+		previous := s.poller.Swap(poller)
+		if previous != nil && previous != poller {
+			previous.remove(int32(fd))
+		}
+		err := poller.arm(int32(fd), register(int32(fd), previous != nil), eachEvent, previous == poller)
 		if err != nil {
 			s.unregister(fd)
 		}
