@@ -48,8 +48,9 @@ type inbound struct {
 	options         *liveOptions // that maximumPacketSize is from
 	preConnectBytes int          // the amount that reservePreConnect has charged
 	loop            loopState
-	quiet           bool // the input follows a silence, and batching is enabled; see socket.Batching
-	mayHold         bool // the input is a single packet of a client that is not waiting to send the next; see heldCommits
+	quiet           bool          // the input follows a silence, and batching is enabled; see socket.Batching
+	syncDelay       time.Duration // Options.SyncDelay if the input is a single packet after so long a silence, or else 0
+	mayHold         bool          // the input is a single packet of a client that is not waiting to send the next; see heldCommits
 }
 
 func (in *inbound) session() *session { return in.client.session.Load() }
@@ -264,7 +265,11 @@ func (in *inbound) recordArrival(b []byte) (silence time.Duration) {
 	in.releaseHeldCommit()
 	in.now = s.clock.Now()
 	silence = time.Duration(in.now) - time.Duration(in.client.lastReceived.Swap(int64(in.now)))
-	enabled := !s.current.Load().DisableBatching
+	o := s.current.Load()
+	if in.syncDelay = o.SyncDelay; in.syncDelay > 0 && (silence < in.syncDelay || !isOnePacket(b)) {
+		in.syncDelay = 0
+	}
+	enabled := !o.DisableBatching
 	in.quiet = enabled && s.held.batching.IsQuiet(silence)
 	in.mayHold = enabled && (in.quiet || silence >= holdSilence) && isOnePacket(b)
 	return silence

@@ -45,8 +45,9 @@ type Options struct {
 	ClientNetWriteBufferSize int
 
 	// DisableBatching makes the server handle every packet at once. By default, it waits briefly for a message's only
-	// durable receiver, whose PUBACK makes the write unnecessary. Under load, it also reads and stores the messages of clients
-	// that rarely send together. That saves CPU time and writes, and adds up to about 1 ms to a delivery and 5 ms to a PUBACK.
+	// durable receiver, whose PUBACK makes the write unnecessary. Under load, it also stores the messages of clients that rarely
+	// send together, and reads a client that only acknowledges up to 2 ms late. That saves CPU time and writes, and adds up to
+	// about 5 ms to a PUBACK. It does not affect SyncDelay.
 	DisableBatching bool
 
 	// InlineClient is accepted for programs written for comqtt, and has no effect: [Server.Publish] and
@@ -149,6 +150,10 @@ type Options struct {
 	ListenerDurability map[string]Durability
 	// TopicDurability overrides both for messages; the first match wins.
 	TopicDurability []TopicDurability
+	// SyncDelay lets the PUBACK for a single QoS 1 message wait this long for its sync, if the client has been silent for as
+	// long. Clients that rarely send then share their syncs, which spares flash storage. The delivery does not wait. It is
+	// at most 2 s; default 0.
+	SyncDelay time.Duration
 	// AnnounceDurability reports the effective durability to MQTT 5.0 clients with stored sessions, in the
 	// User Property "durability" of the CONNACK.
 	AnnounceDurability bool

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/linnetmq/linnet/topics"
 )
@@ -37,7 +38,13 @@ type TopicDurability struct {
 	Durability Durability
 }
 
+// maximumSyncDelay is well below the time after which clients resend a message.
+const maximumSyncDelay = 2 * time.Second
+
 func (o *Options) validateDurability() error {
+	if o.SyncDelay < 0 || o.SyncDelay > maximumSyncDelay {
+		return fmt.Errorf("options: SyncDelay is %v; must be 0 to %v", o.SyncDelay, maximumSyncDelay)
+	}
 	if o.Durability > DurabilityNone {
 		return fmt.Errorf("options: Durability is %d; must be DurabilityFsync, DurabilityOS or DurabilityNone", o.Durability)
 	}

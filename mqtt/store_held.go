@@ -12,13 +12,14 @@ import (
 //
 //   - Its only durable receiver has been quick to acknowledge. It may then need no write; see store_held_skip.go.
 //   - Many quiet clients send (see socket.Batching). Their messages then share a sync, and in a cluster a Raft entry.
+//   - Its client rarely sends, and Options.SyncDelay allows a longer wait.
 //
 // The PUBACK waits for the commit as always, and the delivery does not.
 //
 // To the rest of the server, a held commit looks like a publisher that is slow to commit. All are submitted together,
 // in order, at the first of these events:
 //
-//   - The oldest has been held for holdTime.
+//   - One has been held for holdTime, or for Options.SyncDelay.
 //   - One of their clients sends more, or its connection ends. So a client's commits keep their order.
 //   - Another publication, or a call of Server.await, needs a write anyway.
 //   - A durable session is deleted.
@@ -30,12 +31,12 @@ type heldCommits struct {
 	acknowledged atomic.Bool  // a receiver may have made a write unnecessary
 	nextLog      atomic.Int64 // the instant from which logActive logs again
 
-	mu   sync.Mutex // held while commits are submitted, so that no later one overtakes them
-	list []heldCommit
+	mu   sync.Mutex   // held while commits are submitted, so that no later one overtakes them
+	list []heldCommit // in the order of submission, and of due
 }
 
 const (
-	// holdTime and holdSlack leave room for a round of the event loop and a late timer in the 5 ms that a PUBACK may be delayed.
+	// holdTime and holdSlack leave room for a busy event loop and a late timer in the 5 ms that a PUBACK may be delayed.
 	holdTime  = 3 * time.Millisecond
 	holdSlack = 500 * time.Microsecond
 	// holdSilence is the pause after which a client's commit may be held. A client that sends as soon as it has a reply
@@ -62,12 +63,13 @@ func (h *heldCommits) init(s *Server) {
 
 // commitOrHold commits the transaction of a PUBLISH, whose acknowledgment has been deferred.
 func (in *inbound) commitOrHold(pub *publication) {
-	if !in.shouldHold(pub) {
+	hold := in.holdFor(pub)
+	if hold == 0 {
 		in.commit(pub.durability.level(), in.acks, 1)
 		return
 	}
 	tx, c := in.takeTx(in.acks, 1)
-	in.server.held.add(heldCommit{tx: tx, only: c.onlyDelivery(), commit: c, acks: in.acks, level: pub.durability.level(), due: in.now + instant(holdTime)})
+	in.server.held.add(heldCommit{tx: tx, only: c.onlyDelivery(), commit: c, acks: in.acks, level: pub.durability.level(), due: in.now + instant(hold)})
 	in.server.stats.writesBatched.Add(1)
 }
 
@@ -78,11 +80,21 @@ func (h *heldCommits) logActive(now instant) {
 	}
 }
 
-// shouldHold counts a commit that can be held, and reports whether that is likely to save a sync.
-func (in *inbound) shouldHold(pub *publication) bool {
-	if !in.mayHold || pub.sentQoS != 1 || pub.qos != 1 || in.acks.len() != 1 {
-		return false
+// holdFor returns how long the commit of a PUBLISH is held, or 0.
+func (in *inbound) holdFor(pub *publication) time.Duration {
+	switch {
+	case !in.mayHold && in.syncDelay == 0, pub.sentQoS != 1, pub.qos != 1, in.acks.len() != 1:
+		return 0
+	case in.syncDelay > 0 && pub.durability == DurabilityFsync:
+		return max(in.syncDelay, holdTime)
+	case in.mayHold && in.shouldHold():
+		return holdTime
 	}
+	return 0
+}
+
+// shouldHold counts a commit that can be held for holdTime, and reports whether that is likely to save a sync.
+func (in *inbound) shouldHold() bool {
 	h, now := &in.server.held, time.Duration(in.now)
 	if in.quiet {
 		h.batching.Count(now)
@@ -99,7 +111,11 @@ func (h *heldCommits) add(e heldCommit) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	e.acks.held.Store(true)
-	if h.list = append(h.list, e); len(h.list) == 1 {
+	i := len(h.list)
+	for ; i > 0 && h.list[i-1].due > e.due; i-- { // the earlier ones are submitted with it
+		h.list[i-1].due = e.due
+	}
+	if h.list = append(h.list, e); i == 0 {
 		h.scheduleLocked()
 	}
 }

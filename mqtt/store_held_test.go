@@ -221,3 +221,78 @@ func TestOnlyAnAcknowledgedMessageSkipsItsWrite(t *testing.T) {
 		})
 	}
 }
+
+// With SyncDelay, a message is delivered at once, and acknowledged within the delay but never before it is stored.
+func TestSyncDelay(t *testing.T) {
+	t.Parallel()
+	const delay, devices, rounds = time.Second, 10, 5
+	for _, tt := range []struct {
+		name    string
+		options mqtt.Options
+		shares  bool
+	}{
+		{name: "by default"},
+		{name: "with a delay", options: mqtt.Options{SyncDelay: delay}, shares: true},
+		{name: "batching disabled", options: mqtt.Options{SyncDelay: delay, DisableBatching: true}, shares: true},
+		{name: "without syncs", options: mqtt.Options{SyncDelay: delay, Durability: mqtt.DurabilityOS}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				sc := testkit.NewScenarioWith(t, packets.V5, &tt.options)
+				sc.Offline("offline", "t", 1)
+				sub := sc.ConnectDurable("sub")
+				sub.Subscribe("t", 1)
+				var pubs []*mqtttest.Client
+				for i := range devices {
+					pubs = append(pubs, sc.ConnectClean(fmt.Sprint(i)))
+				}
+				var payloads []string
+				for range rounds {
+					testkit.Advance(delay)
+					began, stored := time.Now(), sc.Count(t, 'q')
+					for _, pub := range pubs {
+						payloads = append(payloads, fmt.Sprint(len(payloads)))
+						pub.Send(&packets.Publish{Topic: "t", Payload: []byte(payloads[len(payloads)-1]), QoS: 1, PacketID: 1, Retain: true})
+						sent := time.Now()
+						if sub.Send(&packets.Puback{PacketID: mqtttest.Expect[*packets.Publish](sub).PacketID}); time.Since(sent) > 0 {
+							t.Errorf("the delivery took %v", time.Since(sent))
+						}
+						testkit.Advance(delay / (2 * devices))
+					}
+					if isHeld := sc.Count(t, 'q') == stored; isHeld != tt.shares {
+						t.Errorf("the commits are held: %t", isHeld)
+					}
+					for _, pub := range pubs {
+						mqtttest.Expect[*packets.Puback](pub)
+					}
+					if took := time.Since(began); took >= delay != tt.shares || took > delay+time.Millisecond {
+						t.Errorf("the PUBACKs took %v", took)
+					}
+				}
+				sc.Crash()
+				sc.Expect("offline", payloads...)
+			})
+		})
+	}
+}
+
+func TestSyncDelayDoesNotSlowAnActiveClient(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sc := holding(t, &mqtt.Options{SyncDelay: time.Second})
+		sc.Offline("sub", "t", 1)
+		rare := sc.ConnectClean("rare")
+		testkit.Advance(time.Second)
+		active := sc.ConnectClean("active")
+		rare.Send(&packets.Publish{Topic: "t", Payload: []byte("1"), QoS: 1, PacketID: 1})
+		synctest.Wait()
+		began := time.Now()
+		active.Publish("t", "2", 1, false)
+		if mqtttest.Expect[*packets.Puback](rare); time.Since(began) > 4*time.Millisecond {
+			t.Errorf("the PUBACKs took %v", time.Since(began))
+		}
+		sc.Crash()
+		sc.Expect("sub", "1", "2")
+	})
+}

@@ -113,7 +113,7 @@ var features = []feature{
 	{"writes", []string{"Without a memory limit", "MB written per day", "Anonymous memory in MB", "Data directory in MB"}, []command{
 		{"sudo bench/writes/writes.sh ./linnet", []outputRow{
 			writesRow("No clients", "idle"), writesRow("A home at QoS 0", "qos0"), writesRow("A home at QoS 1", "qos1"),
-			writesRow("The same with [`durability: os`](../guides/configuration.md#single-board-computer)", "qos1-os"),
+			writesRow("The same with [`durability: os`](../concepts/durability.md)", "qos1-os"),
 		}},
 	}},
 }

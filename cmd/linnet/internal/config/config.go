@@ -284,6 +284,7 @@ const (
 type Store struct {
 	Engine     string
 	Durability string
+	SyncDelay  time.Duration
 	Announce   bool
 	Maximum    int64 // bytes, 0: no bound
 	Topics     []TopicDurability

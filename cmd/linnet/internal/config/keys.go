@@ -377,8 +377,8 @@ func (l *Limits) keys() Keys {
 		{"write_buffer_size", Size(&l.WriteBufferSize, 256<<10, 512, 1<<30), "Number of bytes buffered for a client during a batch before they are written."},
 		{
 			"batching", Boolean(&l.Batching, true),
-			"Skip the write of a message that its only durable receiver acknowledges at once, and under load, serve clients that rarely send in batches. " +
-				"This saves CPU time and disk writes, and adds up to about 1 ms to a delivery and 5 ms to a PUBACK.",
+			"Skip the write of a message that its only durable receiver acknowledges at once, and under load, batch writes and the reading of acknowledgments. " +
+				"This saves CPU time and disk writes, and adds up to about 5 ms to a PUBACK.",
 		},
 	}
 }
@@ -486,6 +486,11 @@ func (s *Store) keys() Keys {
 			"durability", Choice(&s.Durability, Fsync, Fsync, OS, None),
 			"Durability level that must be reached before the broker acknowledges data that it stores. fsync: the data is on disk and survives a crash of the " +
 				"host. os: the data has been written to the operating system and survives a crash of the broker. none: acknowledgments do not wait for the store.",
+		},
+		{
+			"sync_delay", Duration(&s.SyncDelay, 0, 0, 2*time.Second, time.Millisecond),
+			"How long the PUBACK for a QoS 1 message may wait, if its client has been silent for as long, so that devices share their syncs. " +
+				"With 1s, an SD card wears much less, and the guarantees stay the same. Deliveries do not wait. See docs/reference/batching.md.",
 		},
 		{"announce_durability", Boolean(&s.Announce, false), "Report the applicable durability level to MQTT 5.0 clients, in the CONNACK user property durability."},
 		{

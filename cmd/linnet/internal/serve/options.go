@@ -60,6 +60,7 @@ func ServerOptions(cfg *config.Config, log *slog.Logger) *mqtt.Options {
 		ListenerVersions:   config.OfListeners(cfg, listenerVersions),
 		TopicDurability:    topicDurabilities(&cfg.Store),
 		MessageHistories:   cfg.MessageHistories(),
+		SyncDelay:          cfg.Store.SyncDelay,
 		AnnounceDurability: cfg.Store.Announce,
 	}
 }

@@ -61,6 +61,7 @@ history: [{name: h, filters: [a/#], keep: {age: 25s, bytes: 26MiB, messages: 27}
 sys: {interval: off}
 store:
   durability: os
+  sync_delay: 250ms
   announce_durability: true
   topics: [{filter: a/#, durability: none}]
 listeners: [{id: one, durability: none, maximum_packet_size: 1KiB}, {id: two}]
@@ -72,7 +73,7 @@ listeners: [{id: one, durability: none, maximum_packet_size: 1KiB}, {id: two}]
 	want := mqtt.Options{
 		SysTopicResendInterval: -1, ClientNetReadBufferSize: 12 << 10, ClientNetWriteBufferSize: 13 << 10, DisableBatching: true, ConnectTimeout: 9 * time.Second, ArrivingPerAddress: 100,
 		MaximumConnectPacketSize: 10 << 10, RetryInterval: 14 * time.Second, ServerKeepAlive: 6, SharedStrategy: mqtt.HashTopic,
-		SessionsOpenToAnyUser: true, WillRestartDelay: 22 * time.Second, Durability: mqtt.DurabilityOS, AnnounceDurability: true,
+		SessionsOpenToAnyUser: true, WillRestartDelay: 22 * time.Second, Durability: mqtt.DurabilityOS, AnnounceDurability: true, SyncDelay: 250 * time.Millisecond,
 		TopicDurability:    []mqtt.TopicDurability{{Filter: "a/#", Durability: mqtt.DurabilityNone}},
 		MessageHistories:   []mqtt.MessageHistory{{Name: "h", Filters: []string{"a/#"}, MaximumAge: 25 * time.Second, MaximumBytes: 26 << 20, MaximumMessages: 27}},
 		ListenerDurability: map[string]mqtt.Durability{"one": mqtt.DurabilityNone},

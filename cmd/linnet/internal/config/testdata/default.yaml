@@ -1079,9 +1079,9 @@ limits:
   # Number of bytes buffered for a client during a batch before they are written. Allowed: a size from 512B to
   # 1GiB, such as 64KiB or 1MiB.
   write_buffer_size: 256KiB
-  # Skip the write of a message that its only durable receiver acknowledges at once, and under load, serve
-  # clients that rarely send in batches. This saves CPU time and disk writes, and adds up to about 1 ms to a
-  # delivery and 5 ms to a PUBACK.
+  # Skip the write of a message that its only durable receiver acknowledges at once, and under load, batch
+  # writes and the reading of acknowledgments. This saves CPU time and disk writes, and adds up to about 5 ms
+  # to a PUBACK.
   batching: true
 
 # Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/scale/tenants.md.
@@ -1188,6 +1188,11 @@ store:
   # survives a crash of the broker. none: acknowledgments do not wait for the store. Allowed: fsync, os or
   # none.
   durability: fsync
+  # How long the PUBACK for a QoS 1 message may wait, if its client has been silent for as long, so that
+  # devices share their syncs. With 1s, an SD card wears much less, and the guarantees stay the same.
+  # Deliveries do not wait. See docs/reference/batching.md. Allowed: a duration from 0s to 2s, such as 10s, 5m
+  # or 1h30m.
+  sync_delay: 0s
   # Report the applicable durability level to MQTT 5.0 clients, in the CONNACK user property durability.
   announce_durability: false
   # Maximum size of the store's files (pebble only). Above this size, operations that need space are refused
