@@ -36,7 +36,18 @@ func Main(args []string, in io.Reader, out, err io.Writer) int {
 }
 
 func run(ctx context.Context, args []string, std cli.Streams) int {
-	root := newRoot(std)
+	root, needsHelp := newRootFor(std, args), false
+	if root != nil {
+		root.SetHelpFunc(func(*cobra.Command, []string) { needsHelp = true })
+		if code := execute(ctx, root, args, std); !needsHelp {
+			return code
+		}
+	}
+	return execute(ctx, newRoot(std), args, std)
+}
+
+// execute runs a command, and returns the exit code.
+func execute(ctx context.Context, root *cobra.Command, args []string, std cli.Streams) int {
 	args, failure := prepareArgs(root, args)
 	if failure == nil {
 		root.SetArgs(args)
@@ -45,11 +56,30 @@ func run(ctx context.Context, args []string, std cli.Streams) int {
 	return std.Report(withInstallationHint(failure, config.InstallationOf(os.Environ()), args))
 }
 
+// newRootFor returns a root with only the command that args name, or nil if they need the whole tree. That takes longer
+// to build than "linnet pub" takes to publish, and a broker would keep it in memory. The result has no help.
+func newRootFor(std cli.Streams, args []string) *cobra.Command {
+	var cmd *cobra.Command
+	switch {
+	case len(args) == 0, args[0] == "serve", strings.HasPrefix(args[0], "-") && !isHelp(args[0]) && !isVersion(args[0]):
+		cmd = newServe(std)
+	case args[0] == "pub":
+		cmd = pubsub.NewPub(std)
+	case args[0] == "sub":
+		cmd = pubsub.NewSub(std)
+	default:
+		return nil
+	}
+	root := newEmptyRoot(std)
+	root.AddCommand(cmd)
+	return root
+}
+
 // All returns the linnet command with all its subcommands, for inspection only: they have
 // no streams and must not be run.
 func All() *cobra.Command { return newRoot(cli.Streams{}) }
 
-func newRoot(std cli.Streams) *cobra.Command {
+func newEmptyRoot(std cli.Streams) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "linnet",
 		Short: "An MQTT broker for MQTT 3.1, 3.1.1 and 5.0",
@@ -69,7 +99,11 @@ func newRoot(std cli.Streams) *cobra.Command {
 	root.SetOut(std.Out)
 	root.SetErr(std.Err)
 	root.SetFlagErrorFunc(cmdline.FlagError)
-	server := newServe(std)
+	return root
+}
+
+func newRoot(std cli.Streams) *cobra.Command {
+	root, server := newEmptyRoot(std), newServe(std)
 	root.AddCommand(
 		server, pubsub.NewPub(std), pubsub.NewSub(std), newBench(std), newPasswd(std), newACL(std), newConfig(std), newCerts(std), setup.NewCommand(std, serve.CheckConfig), newCluster(std),
 		storecmd.NewCommand(std, lockData), storecmd.NewRestore(std, lockData), newVersion(std),
@@ -101,7 +135,7 @@ func prepareArgs(root *cobra.Command, args []string) ([]string, error) {
 		return []string{"serve"}, nil
 	case isHelp(args[0]):
 		return []string{"help"}, nil
-	case args[0] == "--version" || args[0] == "-version":
+	case isVersion(args[0]):
 		return []string{"version"}, nil
 	case isCompletion(args[0]) && len(args) > 1 && strings.HasPrefix(args[1], "-"):
 		return slices.Insert(slices.Clone(args), 1, "serve"), nil
@@ -133,6 +167,8 @@ func prepareArgs(root *cobra.Command, args []string) ([]string, error) {
 func isCompletion(arg string) bool {
 	return arg == cobra.ShellCompRequestCmd || arg == cobra.ShellCompNoDescRequestCmd
 }
+
+func isVersion(arg string) bool { return arg == "--version" || arg == "-version" }
 
 func isHelp(arg string) bool { return arg == "-h" || arg == "--help" || arg == "-help" }
 
