@@ -170,14 +170,26 @@ func (f *explainFlags) config(r *auth.Request) (*config.Config, error) {
 	return cfg, access.CompleteListener(cfg, new(*r))
 }
 
-// printExplanation writes the decision, then a line for every rule asked.
+// stepsShown is how many of the first and of the last steps of an explanation are printed even if they decide nothing.
+const stepsShown = 100
+
+// printExplanation writes the decision, then a line for each rule asked.
 func printExplanation(out io.Writer, e *auth.Explanation) error {
 	var b strings.Builder
 	b.WriteString(e.Decision.String() + ": " + e.Rule + "\n")
 	if e.Narrower {
 		b.WriteString("An ACL rule denies some of the topics that this filter matches. Messages on those topics are not delivered.\n")
 	}
-	for _, s := range e.Steps {
+	omitted := 0
+	for i, s := range e.Steps {
+		if s.Decision == mqtt.Pass && i >= stepsShown && i < len(e.Steps)-stepsShown {
+			omitted++
+			continue
+		}
+		if omitted > 0 {
+			fmt.Fprintf(&b, "  ... %d more that did not decide\n", omitted)
+			omitted = 0
+		}
 		b.WriteString("  " + strings.Join([]string{s.Rule, s.Decision.String(), s.Text, s.Why}, "\t") + "\n")
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
