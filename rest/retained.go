@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -297,5 +298,9 @@ type deadlineReader struct {
 // Read reads within responseTimeout.
 func (p *deadlineReader) Read(b []byte) (int, error) {
 	_ = p.control.SetReadDeadline(time.Now().Add(responseTimeout)) // fails only if the reader has no deadlines
-	return p.Reader.Read(b)
+	n, err := p.Reader.Read(b)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		err = fmt.Errorf("no input for %v; save slow input to a file, and import that", responseTimeout)
+	}
+	return n, err
 }

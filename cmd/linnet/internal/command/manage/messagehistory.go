@@ -84,6 +84,7 @@ func explainEmptyHistory(ctx context.Context, std cli.Streams, api *apiClient, f
 
 // printExport copies a response of unknown length to standard output, and closes it. It returns the number of lines.
 func printExport(std cli.Streams, body io.ReadCloser) (lines int64, err error) {
+	body = newSpooler(body)
 	defer func() { _ = body.Close() }() // read-only, so the error does not matter
 	progress := std.StartProgress("exporting")
 	defer progress.Stop()

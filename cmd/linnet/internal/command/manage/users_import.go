@@ -237,6 +237,7 @@ func newExportUsers(std cli.Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			body = newSpooler(body)
 			if _, err = io.Copy(progress.Out, progress.CountReads(body)); err != nil {
 				err = fmt.Errorf("the export is incomplete: %w", err)
 			}
