@@ -131,18 +131,30 @@ func WhyNotYAML(text []byte, line int, message string) string {
 	return message
 }
 
-// readFile is like os.ReadFile, but its errors include the full path.
+// maxBytes is the size of the largest file that is read. No file of settings or users comes near it, and reading one
+// that was named by mistake could exhaust the memory.
+const maxBytes = 256 << 20
+
+var errTooLarge = errors.New("the file is larger than 256 MiB; check that it is the right one")
+
+// readFile is like os.ReadFile, but refuses a file over maxBytes, and its errors include the full path.
 func readFile(path string) ([]byte, error) {
-	raw, err := os.ReadFile(path)
-	pathErr, ok := errors.AsType[*fs.PathError](err)
-	if !ok {
-		return raw, err
+	if info, err := os.Stat(path); err == nil && info.Size() > maxBytes {
+		return nil, withFullPath(path, &fs.PathError{Op: "read", Path: path, Err: errTooLarge})
 	}
+	raw, err := os.ReadFile(path)
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		return nil, withFullPath(path, pathErr)
+	}
+	return raw, err
+}
+
+func withFullPath(path string, pathErr *fs.PathError) error {
 	if full, absErr := filepath.Abs(path); absErr == nil {
 		pathErr.Path = full
 	}
-	if errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(path, "~") {
-		return nil, fmt.Errorf("%w; ~ is not expanded here, so use the full path of the home directory", pathErr)
+	if errors.Is(pathErr, fs.ErrNotExist) && strings.HasPrefix(path, "~") {
+		return fmt.Errorf("%w; ~ is not expanded here, so use the full path of the home directory", pathErr)
 	}
-	return nil, pathErr
+	return pathErr
 }

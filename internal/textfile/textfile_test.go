@@ -72,3 +72,14 @@ func TestExcerpt(t *testing.T) {
 		}
 	}
 }
+
+func TestHugeFileIsRefusedByItsSize(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "disk.img")
+	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, 256<<20+1)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ReadUnchecked(path); err == nil || !strings.Contains(err.Error(), path+": the file is larger than 256 MiB") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -297,6 +297,10 @@ func mappingFor(n *yaml.Node, path string, ks Keys) string {
 	return "use a mapping with the keys " + Either(ks.Names())
 }
 
+// maxSuggestions is the number of problems after which a file is probably not a configuration, and unknown keys get no
+// suggestion. Each takes a search of all settings.
+const maxSuggestions = 50
+
 // unknownKey says what was probably meant by a key of a mapping.
 func (d *decoder) unknownKey(path, name string, known []string) string {
 	if strings.Contains(name, "\u00a0") {
@@ -304,6 +308,8 @@ func (d *decoder) unknownKey(path, name string, known []string) string {
 	}
 	meant := ""
 	switch {
+	case len(d.problems) >= maxSuggestions:
+		return "unknown setting"
 	case name == "<<":
 		return "YAML merge keys (<<) are not supported; repeat the settings"
 	case !d.lax:

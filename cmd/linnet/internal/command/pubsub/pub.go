@@ -171,17 +171,28 @@ func (f *pubFlags) reportSent(errOut io.Writer, pk *packets.Publish) {
 	f.debugf(errOut, "sent %d bytes to %q with QoS %d", len(pk.Payload), pk.Topic, pk.QoS)
 }
 
+// maxPayload is the largest Remaining Length.
+const maxPayload = 1<<28 - 1
+
+var errPayloadSize = errors.New("an MQTT message must be smaller than 256 MiB; send it in parts")
+
 func (f *pubFlags) payload(in io.Reader) ([]byte, error) {
 	switch {
 	case f.null:
 		return nil, nil
 	case f.stdin:
-		b, err := io.ReadAll(in)
+		b, err := io.ReadAll(io.LimitReader(in, maxPayload+1))
+		if len(b) > maxPayload {
+			err = errPayloadSize
+		}
 		if err != nil {
 			return nil, fmt.Errorf("read standard input: %w", err)
 		}
 		return b, nil
 	case f.file != "":
+		if info, err := os.Stat(f.file); err == nil && info.Size() > maxPayload {
+			return nil, fmt.Errorf("read message: %s: %w", f.file, errPayloadSize)
+		}
 		b, err := os.ReadFile(f.file)
 		if err != nil {
 			return nil, fmt.Errorf("read message: %w", err)
