@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -173,19 +174,24 @@ func (b *Bans) Remove(ban Ban) (found bool, err error) {
 func (b *Bans) List() []Ban {
 	now := time.Now()
 	b.mu.Lock()
-	defer b.mu.Unlock()
-	list := []Ban{}
+	active := make([]*Ban, 0, len(b.bans))
 	for _, ban := range b.bans {
 		if ban.active(now) {
-			list = append(list, *ban)
+			active = append(active, ban)
 		}
 	}
-	slices.SortFunc(list, func(x, y Ban) int {
+	b.mu.Unlock() // entries are replaced, never changed, and connecting clients must not wait for the sorting
+	slices.SortFunc(active, func(x, y *Ban) int {
 		if c := y.Created.Compare(x.Created); c != 0 {
 			return c
 		}
-		return strings.Compare(x.ClientID+"\x00"+x.Username+"\x00"+x.Network+"\x00"+x.Tenant, y.ClientID+"\x00"+y.Username+"\x00"+y.Network+"\x00"+y.Tenant)
+		return cmp.Or(strings.Compare(x.ClientID, y.ClientID), strings.Compare(x.Username, y.Username),
+			strings.Compare(x.Network, y.Network), strings.Compare(x.Tenant, y.Tenant))
 	})
+	list := make([]Ban, len(active))
+	for i, ban := range active {
+		list[i] = *ban
+	}
 	return list
 }
 
