@@ -2,7 +2,8 @@ package auth
 
 import (
 	"errors"
-	"time"
+
+	"github.com/linnetmq/linnet/internal/retry"
 )
 
 // Prepare rereads all sources without applying anything. It returns nil if nothing has changed, and an error
@@ -93,14 +94,7 @@ func (h *Hook) stopWatching() {
 
 // poll is started by watch, and returns when stop is closed.
 func (h *Hook) poll(stop <-chan struct{}) {
-	ticker := time.NewTicker(h.options.ReloadInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-stop:
-			return
-		case <-ticker.C:
-		}
+	for retry.Tick(stop, h.options.ReloadInterval) {
 		if h.anyChanged() {
 			_ = h.Reload() // Reload has logged the error
 		}

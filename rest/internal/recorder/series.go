@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/internal/format"
 )
@@ -56,17 +57,10 @@ func newSeries(s *mqtt.Server, onSample func(time.Time)) *series {
 
 // run takes a sample every second until done is closed, and calls full after each full minute.
 func (ts *series) run(done <-chan struct{}, full func()) {
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
-	for {
+	for running := true; running; running = retry.Tick(done, time.Second) {
 		ts.consumers.sample(ts.server)
 		if ts.takeSample(time.Minute - time.Second/2) {
 			full()
-		}
-		select {
-		case <-done:
-			return
-		case <-ticker.C:
 		}
 	}
 }

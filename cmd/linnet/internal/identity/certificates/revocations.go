@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth/tlsid"
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -75,14 +76,7 @@ func (r *revocations) Stop() error {
 
 // watch checks the files even when no handshake does, until stop.
 func (r *revocations) watch() {
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-r.stop:
-			return
-		case <-ticker.C:
-		}
+	for retry.Tick(r.stop, time.Second) {
 		for _, c := range r.certs.all() {
 			c.current.Load().Look()
 		}

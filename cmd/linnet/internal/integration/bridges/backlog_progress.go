@@ -29,7 +29,7 @@ func (set *Set) WatchBacklogs(alarms func() []apitypes.Alarm) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		for set.sampleBacklogs(alarms); retry.Wait(ctx.Done(), backlogInterval); {
+		for set.sampleBacklogs(alarms); retry.Tick(ctx.Done(), backlogInterval); {
 			set.sampleBacklogs(alarms)
 		}
 	})

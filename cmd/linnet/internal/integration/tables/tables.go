@@ -125,7 +125,7 @@ func (s *Set) replace(next map[string]*table) {
 // watch reads a table repeatedly until ctx ends.
 func (s *Set) watch(ctx context.Context, t *table) {
 	if t.watcher != nil {
-		for retry.Wait(ctx.Done(), filewatch.Every) {
+		for retry.Tick(ctx.Done(), filewatch.Every) {
 			if t.watcher.Settled(time.Time{}) {
 				t.watcher.SetBaseline()
 				s.refresh(ctx, t)

@@ -64,7 +64,7 @@ func (f *Files) Watch() (stop func()) {
 	done := make(chan struct{})
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		for first := true; retry.Wait(done, fileInterval); first = false {
+		for first := true; retry.Tick(done, fileInterval); first = false {
 			f.findDetached()
 			reloads, failed := f.Reloads()
 			last := f.state()

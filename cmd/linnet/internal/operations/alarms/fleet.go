@@ -57,7 +57,7 @@ func (f *Fleet) Start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var worker sync.WaitGroup
 	worker.Go(func() {
-		for retry.Wait(ctx.Done(), minDuration) {
+		for retry.Tick(ctx.Done(), minDuration) {
 			f.save(ctx, saveTimeout)
 			f.findRevoked(ctx)
 		}

@@ -81,7 +81,7 @@ func (c *listenerCheck) differingFiles() (all []string) {
 // watchFiles keeps e.differingFiles current until ctx ends.
 func (e *Edge) watchFiles(ctx context.Context) {
 	var before []string
-	for retry.Wait(ctx.Done(), filewatch.Every) {
+	for retry.Tick(ctx.Done(), filewatch.Every) {
 		now := e.links.check.differingFiles()
 		for _, text := range now {
 			if !slices.Contains(before, text) {
