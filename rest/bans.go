@@ -3,9 +3,11 @@ package rest
 import (
 	"context"
 	"log/slog"
+	"math"
 	"net/http"
 	"reflect"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -27,6 +29,7 @@ type Bans interface {
 
 type banList struct {
 	Bans []apitypes.Ban `json:"bans" nullable:"false" doc:"Newest first."`
+	PageInfo
 }
 
 type addBanInput struct{ Body banRequest }
@@ -57,8 +60,8 @@ type banAPI struct {
 }
 
 func (api *banAPI) register(a huma.API) {
-	bans := &editable{version: func(huma.Context) (string, error) {
-		if api.bans == nil {
+	bans := &editable{version: func(ctx huma.Context) (string, error) {
+		if api.bans == nil || ctx.Query("limit") != "" { // a page has no ETag
 			return "", nil
 		}
 		// Automatic bans appear all the time and are not edits, so they do not change the ETag.
@@ -66,13 +69,7 @@ func (api *banAPI) register(a huma.API) {
 	}}
 	register(a, operation{
 		id: "listBans", method: http.MethodGet, path: "/bans", scope: apitypes.ScopeInspect, tag: "bans", summary: "List active bans", edits: bans,
-	}, func(context.Context, *struct{}) (*body[banList], error) {
-		list := banList{Bans: []apitypes.Ban{}}
-		if api.bans != nil {
-			list.Bans = append(list.Bans, api.bans.List()...)
-		}
-		return respond(list), nil
-	})
+	}, api.listBans)
 	register(a, operation{
 		id: "addBan", method: http.MethodPost, path: "/bans", scope: apitypes.ScopeAdmin, tag: "bans", edits: bans, asks: true,
 		summary: "Ban clients and disconnect them", description: "Replaces a ban with the same criteria.",
@@ -83,6 +80,18 @@ func (api *banAPI) register(a huma.API) {
 		summary: "Remove the ban with exactly these criteria",
 		errors:  []int{http.StatusNotFound, http.StatusNotImplemented},
 	}, api.removeBan)
+}
+
+func (api *banAPI) listBans(_ context.Context, in *OptionalPageInput) (*body[banList], error) {
+	var all []apitypes.Ban
+	if search := newSearch(in.Search); api.bans != nil {
+		all = slices.DeleteFunc(slices.Clone(api.bans.List()), func(b apitypes.Ban) bool { return !search.in(b.ClientID, b.Username, b.Network, b.Tenant, b.Reason) })
+	}
+	page, info, err := pageOf(in, all, func(b *apitypes.Ban) string {
+		age := strconv.FormatInt(math.MaxInt64-max(0, b.Created.UnixMicro()), 10) // always 19 digits
+		return age + strconv.Quote(b.ClientID) + strconv.Quote(b.Username) + b.Network + " " + b.Tenant
+	})
+	return respond(banList{page, info}), err
 }
 
 func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*apitypes.Warnings, error) {

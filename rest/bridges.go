@@ -81,8 +81,11 @@ func (api *bridgeAPI) bridgeOperations(a huma.API) {
 		id: "pauseBridge", method: http.MethodPost, path: "/bridges/{name}/pause", scope: apitypes.ScopeAdmin, tag: "bridges",
 		summary: "Pause forwarding until the bridge is resumed", description: "Messages are queued while the bridge is paused. The pause is stored, and survives a restart.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotFound},
-	}, func(ctx context.Context, in *bridgeInput) (*struct{}, error) {
-		return nil, api.withBridge(ctx, in, Bridges.Pause)
+	}, func(ctx context.Context, in *bridgeInput) (*apitypes.Warnings, error) {
+		if err := api.withBridge(ctx, in, Bridges.Pause); err != nil {
+			return nil, err
+		}
+		return Warn(inflightWarnings(api.bridges.List(), in.Name)), nil
 	})
 	register(a, operation{
 		id: "resumeBridge", method: http.MethodPost, path: "/bridges/{name}/resume", scope: apitypes.ScopeAdmin, tag: "bridges", asks: true,
@@ -125,9 +128,26 @@ func (api *bridgeAPI) withBridge(ctx context.Context, in *bridgeInput, f func(Br
 func resumeEffect(all []apitypes.Bridge, name string) apitypes.Effect {
 	var queued int64
 	for i := range all {
-		if b := &all[i]; b.Paused && (b.Name == name || strings.HasPrefix(b.Name, name+"~")) {
+		if b := &all[i]; b.Paused && isQueueOf(b, name) {
 			queued += int64(b.Waiting)
 		}
 	}
 	return apitypes.BridgeResumed.Counting(queued, name)
+}
+
+// isQueueOf reports whether an entry of the list is a bridge, or its priority queue.
+func isQueueOf(b *apitypes.Bridge, name string) bool { return strings.HasPrefix(b.Name+"~", name+"~") }
+
+// inflightWarnings reports what a pause does not hold back.
+func inflightWarnings(all []apitypes.Bridge, name string) []string {
+	var inflight int64
+	for i := range all {
+		if isQueueOf(&all[i], name) {
+			inflight += int64(all[i].Inflight)
+		}
+	}
+	if inflight == 0 {
+		return nil
+	}
+	return []string{name + " is paused, but still tries to deliver " + apitypes.Quantity(inflight, "message") + " in flight"}
 }

@@ -3,6 +3,7 @@ package rest
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -30,8 +31,9 @@ func (api *logAPI) changeOperations(a huma.API) {
 			"required scope are stored separately. The audit log has the complete record.",
 	}, func(_ context.Context, in *changesInput) (*body[changeList], error) {
 		search := newSearch(in.Search)
+		verb := newSearch(verbStem(in.Search))
 		list := api.recorder.Changes(func(c *apitypes.Change) bool {
-			found := search.in(c.Who, c.From, c.Operation, c.Path)
+			found := search.in(c.Who, c.From, c.Path) || verb.in(c.Operation)
 			for _, detail := range c.Details {
 				found = found || search.in(detail)
 			}
@@ -39,4 +41,12 @@ func (api *logAPI) changeOperations(a huma.API) {
 		})
 		return respond(changeList{list[:min(in.Limit, len(list))]}), nil
 	})
+}
+
+// verbStem lets a search for "revoked" find the operation revokeKey.
+func verbStem(word string) string {
+	if stem, ok := strings.CutSuffix(strings.ToLower(word), "ed"); ok && len(stem) >= len("add") {
+		return stem
+	}
+	return word
 }

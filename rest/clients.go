@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,6 +99,8 @@ type listClientsInput struct {
 
 	Recent  bool `query:"recent" doc:"Also list the clients that have recently logged in or been refused, and have no session. Unless the order is client_id, which is then the default, they come last."`
 	Problem bool `query:"problem" doc:"List only the clients that have a problem, with or without a session, the most severe first."`
+
+	Silent time.Time `query:"silent" doc:"List only the clients that have published nothing since this time, which can be a duration such as 24h. If a client's last message is not known, its last connection or disconnection counts. The default order is then client_id."`
 }
 
 // sessionOrders maps the values of the sort parameter to session orders.
@@ -156,6 +159,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		summary: "Get a client", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *getClientInput) (*body[clientView], error) {
 		id := viewOf(ctx).fullID(in.ClientID)
+		api.recorder.CollectDrops()
 		v, ok := api.viewByID(ctx, id)
 		if !ok || v.SessionEnded && !in.Recent {
 			return nil, problemOf(mqtt.ErrNoSession)
@@ -301,7 +305,11 @@ func (api *clientAPI) listClients(ctx context.Context, in *listClientsInput) (*b
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	q.Order = sessionOrders[in.Sort]
+	api.recorder.CollectDrops()
+	q.Order, q.Losses = sessionOrders[in.Sort], api.recorder
+	if !in.Silent.IsZero() {
+		q.Order, q.Selector = cmp.Or(q.Order, mqtt.SessionsByClientID), silence{api, in.Silent.Unix()}
+	}
 	if in.Problem || in.Recent {
 		out, err := api.listRecent(ctx, in, q)
 		return respond(out), problemOf(err)

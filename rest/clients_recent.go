@@ -61,6 +61,7 @@ type deviceQuery struct {
 	tenant, username, listener string
 	network                    netip.Prefix
 	connected                  string
+	silence                    silence
 	after                      devicePosition
 	limit                      int
 }
@@ -92,6 +93,9 @@ func (q *deviceQuery) matches(server *mqtt.Server, d *recorder.Device) bool {
 	}
 	wanted := q.problems && d.Problem != nil || !q.problems && !d.LeftAt.IsZero()
 	if !wanted || q.username != "" && d.Username != q.username || !q.search.in(id, d.Username) || !matchesBool(q.connected, d.LeftAt.IsZero()) {
+		return false
+	}
+	if !q.silence.selectsDevice(d) {
 		return false
 	}
 	info, hasSession := server.Session(d.ClientID)
@@ -166,6 +170,7 @@ func (api *clientAPI) listRecent(ctx context.Context, in *listClientsInput, q mq
 		problems: in.Problem, search: newSearch(q.Search), tenant: q.Tenant, username: q.Username, listener: q.Listener, network: q.Network,
 		connected: in.Connected, after: cursor.After, limit: in.Limit,
 	}
+	dq.silence, _ = q.Selector.(silence)
 	found, err := api.findDevices(ctx, dq)
 	if err != nil {
 		return page, err
@@ -238,6 +243,7 @@ func joinPages(q *deviceQuery, cursor recentCursor, devices []devicePosition, se
 // view describes a session, with what the device log adds.
 func (api *clientAPI) view(ctx context.Context, s *mqtt.SessionInfo) clientView {
 	v := viewOf(ctx).client(s)
+	v.addDrops(api.recorder.RecordedDrops(s.ClientID))
 	if d, ok := api.recorder.Device(s.ClientID); ok && describesSession(&d, s) {
 		v.addDevice(viewOf(ctx), &d)
 	}
@@ -258,7 +264,32 @@ func (api *clientAPI) viewByID(ctx context.Context, fullID string) (v clientView
 		SessionEnded: true, OnlyRefused: d.OnlyRefused, SessionExpiryInterval: new(uint32(0)), Durability: "memory",
 	}
 	v.addDevice(viewOf(ctx), &d)
+	v.addDrops(api.recorder.RecordedDrops(fullID))
 	return v, true
+}
+
+// addDrops raises a session's counts, which begin when the broker starts, to those of the drop log. That can lack a client.
+func (c *clientView) addDrops(recorded apitypes.ClientDrops) {
+	if len(recorded.Lost) == 0 && recorded.Withheld == nil {
+		return
+	}
+	denied, lost := mqtt.DropNotAuthorized.String(), recorded.ByReason()
+	for reason, n := range c.Lost {
+		if reason == denied {
+			n -= c.Withheld
+		}
+		lost[reason] = max(lost[reason], n)
+	}
+	if recorded.Withheld != nil {
+		c.Withheld = max(c.Withheld, recorded.Withheld.Count)
+	}
+	if c.Withheld > 0 {
+		lost[denied] += c.Withheld
+	}
+	c.Lost, c.Dropped = lost, 0
+	for _, n := range lost {
+		c.Dropped += n
+	}
 }
 
 func (c *clientView) addDevice(view tenantView, d *recorder.Device) {

@@ -51,6 +51,7 @@ var confinedRoutes = map[string]bool{
 	"POST /api/v1/retained/import":    true,
 	"GET /api/v1/history":             true,
 	"DELETE /api/v1/history":          true,
+	"GET /api/v1/history/messages":    true,
 	"GET /api/v1/history/curve":       true,
 	"GET /api/v1/delayed":             true,
 	"DELETE /api/v1/delayed":          true,

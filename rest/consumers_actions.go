@@ -16,7 +16,7 @@ import (
 
 type replayInput struct {
 	Name  string `path:"name" maxLength:"1000"`
-	From  string `query:"from" required:"true" maxLength:"100" doc:"The start of the period: a duration before now, such as 6h, or an RFC 3339 timestamp." example:"6h"`
+	From  string `query:"from" required:"true" maxLength:"100" doc:"The start of the period: a duration before now, such as 6h, or a time." example:"6h"`
 	To    string `query:"to" maxLength:"100" doc:"The end of the period (exclusive), in the same format. Default: now."`
 	Limit int    `query:"limit" minimum:"0" doc:"The maximum number of messages. Default: no limit."`
 }
@@ -53,11 +53,12 @@ func (api *consumerAPI) replay(ctx context.Context, in *replayInput, dryRun bool
 	if err != nil {
 		return nil, err
 	}
-	period, err := (&PeriodInput{From: in.From, To: in.To}).query("#")
+	now := time.Unix(0, questionOf(ctx).pin(time.Now().UnixNano()))
+	period, err := (&PeriodInput{From: in.From, To: in.To}).query("#", now)
 	if err != nil {
 		return nil, err
 	}
-	if now := time.Unix(0, questionOf(ctx).pin(time.Now().UnixNano())); period.To.IsZero() || period.To.After(now) {
+	if period.To.IsZero() || period.To.After(now) {
 		period.To = now
 	}
 	if !period.From.Before(period.To) {

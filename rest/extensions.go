@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -112,6 +113,15 @@ func (h Host) CheckNewAccount(name, tenant string) error {
 		return err
 	}
 	return h.handler.tenantLogins.checkNewAccount(name, tenant)
+}
+
+// AccountWarnings says why an account cannot log in to its tenant, which may be "", whatever its password.
+func (h Host) AccountWarnings(name, tenant string) []string {
+	if h.handler.tenantLogins.checkNewAccount(name, tenant) == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf(`the account is blocked, because it belongs to an earlier tenant named %q; to let it into the new one, `+
+		`give it a new password, and run "linnet keys revoke %s"`, tenant, accountEntryID(name, tenant))}
 }
 
 // CheckPassword returns an error if an account's current password belongs to an earlier tenant with that name.

@@ -13,7 +13,6 @@ import (
 	"log/slog"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/routestamp"
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/internal/timetext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -38,7 +38,7 @@ type historyLine struct {
 
 // PeriodInput selects a time range. It is exported for the same reason as PageInput.
 type PeriodInput struct {
-	From string `query:"from" maxLength:"100" doc:"The start of the period: a duration before now, such as 1h or 7d, or an RFC 3339 timestamp. Default: the oldest message." example:"1h"`
+	From string `query:"from" maxLength:"100" doc:"The start of the period: a duration before now, such as 1h or 7d, or a time. Default: the oldest message." example:"1h"`
 	To   string `query:"to" maxLength:"100" doc:"The end of the period (exclusive), in the same format as from. Default: now."`
 }
 
@@ -81,6 +81,10 @@ func (api *historyAPI) register(a huma.API) {
 		description: "Retained messages and messages queued for sessions are not affected.", errors: []int{http.StatusServiceUnavailable},
 	}, api.deleteHistory)
 	register(a, operation{
+		id: "listHistoryMessages", method: http.MethodGet, path: "/history/messages", scope: apitypes.ScopeRead, tag: "history",
+		summary: "List the recorded messages of a period, page by page", errors: []int{http.StatusServiceUnavailable},
+	}, api.listMessages)
+	register(a, operation{
 		id: "getHistoryCurve", method: http.MethodGet, path: "/history/curve", scope: apitypes.ScopeRead, tag: "history",
 		summary: "Get a time series of a numeric field from a topic's message history",
 	}, api.getHistoryCurve)
@@ -116,17 +120,16 @@ func (api *historyAPI) listHistories(context.Context, *struct{}) (*body[apitypes
 }
 
 // query returns the history query for a filter in the time range.
-func (p *PeriodInput) query(filter string) (q mqtt.HistoryQuery, err error) {
-	now := time.Now()
+func (p *PeriodInput) query(filter string, now time.Time) (q mqtt.HistoryQuery, err error) {
 	parse := func(name, text string) (time.Time, error) {
 		if text == "" {
 			return time.Time{}, nil
 		}
-		request, err := mqtt.ParseHistoryQuery(strings.Replace(text, " ", "+", 1), now) // callers often forget to escape the + of a time zone
-		if err != nil || request.Last > 0 {
-			return time.Time{}, fmt.Errorf("%s: %q is not a valid time; use a duration such as 1h or 7d, or a timestamp such as 2026-12-21T10:00:00Z", name, text)
+		t, err := timetext.Past(text, now)
+		if err != nil {
+			return t, fmt.Errorf("%s: %w", name, err)
 		}
-		return request.From, nil
+		return t, nil
 	}
 	from, wrongFrom := parse("from", p.From)
 	to, wrongTo := parse("to", p.To)
@@ -147,7 +150,7 @@ func validatePlainFilter(filter string) error {
 
 func (api *historyAPI) readHistory(ctx context.Context, in *readHistoryInput) (*huma.StreamResponse, error) {
 	v := viewOf(ctx)
-	q, err := in.query(v.selector(in.Filter))
+	q, err := in.query(v.selector(in.Filter), time.Now())
 	if q.Last = in.Last; err != nil {
 		return nil, err
 	}

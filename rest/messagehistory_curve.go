@@ -49,7 +49,7 @@ func (api *historyAPI) getHistoryCurve(ctx context.Context, in *curveInput) (*bo
 	if err := topics.ValidName(in.Topic); err != nil {
 		return nil, huma.Error422UnprocessableEntity("topic: " + err.Error())
 	}
-	q, err := in.query(viewOf(ctx).fullTopic(in.Topic))
+	q, err := in.query(viewOf(ctx).fullTopic(in.Topic), time.Now())
 	if err != nil {
 		return nil, err
 	}

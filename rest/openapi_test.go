@@ -44,6 +44,7 @@ var validCalls = map[string]call{
 	"forgetClient":            {path: "/clients/left/forget", status: 204},
 	"deleteClients":           {path: "/clients?search=nobody"},
 	"deleteListedClients":     {path: "/sessions/delete", body: `{"client_ids":["gone"]}`},
+	"listHistoryMessages":     {path: "/history/messages?filter=t/%2B&from=1h"},
 	"listSubscriptions":       {path: "/subscriptions?topic=t%2F1"},
 	"subscribeClient":         {path: "/clients/c/subscribe", body: `{"subscriptions":[{"filter":"x/+","qos":1,"no_local":true}],"subscription_id":3}`},
 	"unsubscribeClient":       {path: "/clients/c/unsubscribe", body: `{"filters":["x/+"]}`},
@@ -407,7 +408,7 @@ func TestReadScopes(t *testing.T) {
 	}
 	for scope, want := range map[apitypes.Scope]string{
 		apitypes.ScopeMetrics: "getHealth",
-		apitypes.ScopeRead:    "browseTopics decodePayloads exportRetained getHistoryCurve getRefused getRetained listDelayed listRefused listRetained listTopicValues readHistory searchTopics streamMessages",
+		apitypes.ScopeRead:    "browseTopics decodePayloads exportRetained getHistoryCurve getRefused getRetained listDelayed listHistoryMessages listRefused listRetained listTopicValues readHistory searchTopics streamMessages",
 	} {
 		if have := strings.Join(slices.Sorted(slices.Values(with[scope])), " "); have != want {
 			t.Errorf("%s is needed for %s, want %s", scope, have, want)

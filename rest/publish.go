@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"reflect"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -18,7 +19,8 @@ type publishResult struct {
 	OK    bool   `json:"ok"`
 	Error string `json:"error,omitzero"`
 	// Subscriptions is counted just before the message is published.
-	Subscriptions int `json:"subscriptions" doc:"The number of matching subscriptions. Each subscriber of a shared subscription is counted, and a consumer group without subscribers counts as one."`
+	Subscriptions int       `json:"subscriptions" doc:"The number of matching subscriptions. Each subscriber of a shared subscription is counted, and a consumer group without subscribers counts as one."`
+	DelayedUntil  time.Time `json:"delayed_until,omitzero" doc:"When a message to $delayed/ will be published. subscriptions then counts those of its real topic."`
 }
 
 // bulkResult has one result for each message, in order.
@@ -84,12 +86,18 @@ func (api *publishAPI) publish(v tenantView, m *apitypes.MessageView) (publishRe
 	p := publishResult{Topic: m.Topic}
 	pk, err := packetOf(m)
 	if err == nil {
-		if page, err := api.server.Subscriptions(mqtt.SubscriptionQuery{Tenant: v.name(), Topic: v.fullTopic(m.Topic), Limit: 1}); err == nil {
-			p.Subscriptions = page.Total + api.server.UnattendedConsumerGroups(v.name(), v.fullTopic(m.Topic))
+		topic := m.Topic
+		if later, due, ok := api.server.DelayOf(topic); ok {
+			topic, p.DelayedUntil = later, due.UTC()
+		}
+		if page, err := api.server.Subscriptions(mqtt.SubscriptionQuery{Tenant: v.name(), Topic: v.fullTopic(topic), Limit: 1}); err == nil {
+			p.Subscriptions = page.Total + api.server.UnattendedConsumerGroups(v.name(), v.fullTopic(topic))
 		}
 		err = v.publish(api.server, pk, (*mqtt.Tenant).Publish)
 	}
-	p.OK = err == nil
+	if p.OK = err == nil; !p.OK {
+		p.DelayedUntil = time.Time{}
+	}
 	return p, err
 }
 

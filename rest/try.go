@@ -48,6 +48,8 @@ type tryResponse struct {
 	OK         bool   `json:"ok"`
 	ReasonCode int    `json:"reason_code"`
 	Reason     string `json:"reason"`
+	// DelayedUntil is when a message to $delayed/ will be published.
+	DelayedUntil time.Time `json:"delayed_until,omitzero"`
 }
 
 // tryMessage is a message that the test client received.
@@ -249,7 +251,13 @@ func (t *testClient) handle(ctx context.Context, request *tryRequest) tryRespons
 		refused, _ := errors.AsType[packets.Code](err) // 0 if the error has no Reason Code
 		return tryResponse{ID: request.ID, ReasonCode: int(refused), Reason: err.Error()}
 	}
-	return tryResponse{ID: request.ID, OK: !code.Failed(), ReasonCode: int(code), Reason: grantedText(code)}
+	response := tryResponse{ID: request.ID, OK: !code.Failed(), ReasonCode: int(code), Reason: grantedText(code)}
+	if request.Publish != nil {
+		if _, due, ok := t.api.server.DelayOf(request.Publish.Topic); ok {
+			response.DelayedUntil = due.UTC()
+		}
+	}
+	return response
 }
 
 func firstCode(codes []packets.Code, err error) (packets.Code, error) {

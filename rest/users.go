@@ -32,7 +32,8 @@ type UserFile interface {
 }
 
 type userList struct {
-	Users []apitypes.User `json:"users" nullable:"false"`
+	Users []apitypes.User `json:"users" nullable:"false" doc:"With limit, sorted by name."`
+	PageInfo
 }
 
 // UserInput identifies a user. It is exported for the same reason as PageInput.
@@ -91,10 +92,7 @@ func (api *userAPI) register(a huma.API) {
 	register(a, operation{
 		id: "listUsers", method: http.MethodGet, path: "/users", scope: apitypes.ScopeAdmin, tag: "users",
 		summary: "List the users in the password file, or else those in the user database", errors: failures,
-	}, func(context.Context, *struct{}) (*body[userList], error) {
-		users, err := api.users()
-		return respond(userList{append([]apitypes.User{}, users...)}), err
-	})
+	}, api.listUsers)
 	register(a, operation{
 		id: "getUser", method: http.MethodGet, path: "/users/{username}", scope: apitypes.ScopeAdmin, tag: "users",
 		summary: "Get a user", errors: missing, edits: user,
@@ -127,6 +125,17 @@ func (api *userAPI) register(a huma.API) {
 			"username; to delete them, call deleteClients with username.",
 		errors: unchanged, edits: user,
 	}, api.deleteUser)
+}
+
+func (api *userAPI) listUsers(_ context.Context, in *OptionalPageInput) (*body[userList], error) {
+	all, err := api.users()
+	if err != nil {
+		return nil, err
+	}
+	search := newSearch(in.Search)
+	all = slices.DeleteFunc(slices.Clone(all), func(u apitypes.User) bool { return !search.in(u.Username) })
+	page, info, err := pageOf(in, all, func(u *apitypes.User) string { return u.Username })
+	return respond(userList{page, info}), err
 }
 
 // changed returns the response to a change.

@@ -179,7 +179,7 @@ func (op *operation) describe(a huma.API) huma.Operation {
 			http.StatusUnauthorized, http.StatusForbidden, http.StatusUnprocessableEntity, http.StatusTooManyRequests,
 		}, op.errors...),
 		Security: []map[string][]string{{"basic": {}}, {"key": {string(scope)}}},
-		Middlewares: huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) {
+		Middlewares: huma.Middlewares{acceptTimes(a), func(ctx huma.Context, next func(huma.Context)) {
 			if !identityOf(ctx.Context()).may(scope) {
 				_ = huma.WriteErr(a, ctx, http.StatusForbidden, missingScope(scope)) // the client is gone, so there is nobody to report the error to
 				return

@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	findingTime = "2006-01-02 15:04:05 MST"
+	// findingTime is a format that the dashboard and the commands convert to local time.
+	findingTime = time.RFC3339
 	// noticeableLag is the lag from which a message counts as queued even if it is sent at once, because it
 	// then waits in network buffers or in the client.
 	noticeableLag = 5 * time.Second
@@ -184,7 +185,7 @@ func formatReasons(lost map[string]int64) string {
 		return cmp.Or(cmp.Compare(lost[b], lost[a]), strings.Compare(a, b))
 	})
 	for i, name := range names {
-		names[i] = fmt.Sprintf("%s %d", name, lost[name])
+		names[i] = fmt.Sprintf("%s: %d", strings.ReplaceAll(name, "_", " "), lost[name])
 	}
 	return strings.Join(names, ", ")
 }
@@ -355,19 +356,17 @@ func (d *diagnosis) checkQueue(info *mqtt.SessionInfo, qos byte) {
 		d.queued = true
 		d.addFinding("window", true, "the client's in-flight window is full (%d unacknowledged); the message stays queued until the next PUBACK", info.Inflight)
 	}
-	if info.Queued > 0 {
-		d.queued = true
+	d.queued = d.queued || info.Queued > 0
+	isFull := d.queued && d.checkQueueLimits(info)
+	if info.Queued > 0 && !isFull {
 		d.addFinding("queue", true, "messages queued ahead of this one: %d", info.Queued)
-	}
-	if d.queued {
-		d.checkQueueLimits(info)
 	}
 }
 
-// checkQueueLimits checks whether the queue has room for the message.
-func (d *diagnosis) checkQueueLimits(info *mqtt.SessionInfo) {
+// checkQueueLimits reports whether the queue has no room for the message, and then adds the finding.
+func (d *diagnosis) checkQueueLimits(info *mqtt.SessionInfo) (isFull bool) {
 	if info.Queued < info.QueuedMaximum && info.QueuedBytes < info.QueuedBytesMaximum || info.Queued > 0 && info.QueueUsage < 1 {
-		return
+		return false
 	}
 	isAtCount := info.Queued >= info.QueuedMaximum
 	full := fmt.Sprintf("the queue is full: %d of %d bytes", info.QueuedBytes, info.QueuedBytesMaximum)
@@ -382,6 +381,7 @@ func (d *diagnosis) checkQueueLimits(info *mqtt.SessionInfo) {
 	default:
 		d.addFinding("queue", false, "%s", full)
 	}
+	return true
 }
 
 // checkSize checks the packet against the client's Maximum Packet Size.

@@ -198,7 +198,7 @@ func TestWhyOfASlowConnection(t *testing.T) {
 			"qos=1": {"queued", "the message stays queued until"},
 		} {
 			got := want[apitypes.Why](a, 200, "GET", "/api/v1/why?client_id=deaf&topic=t&"+query, "")
-			if text := fmt.Sprint(got.Findings); got.Verdict != says[0] || !strings.Contains(text, "were dropped, most recently") || !strings.Contains(text, "(slow_connection") || !strings.Contains(text, "bytes are pending on the connection") || !strings.Contains(text, says[1]) {
+			if text := fmt.Sprint(got.Findings); got.Verdict != says[0] || !strings.Contains(text, "were dropped, most recently") || !strings.Contains(text, "(slow connection: ") || !strings.Contains(text, "bytes are pending on the connection") || !strings.Contains(text, says[1]) {
 				answers = append(answers, fmt.Sprintf("%s: %s %s", query, got.Verdict, text))
 			}
 		}

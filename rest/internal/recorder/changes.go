@@ -33,7 +33,11 @@ func changeOf(at time.Time, fields map[string]string) apitypes.Change {
 	c.Status, _ = strconv.Atoi(take("status")) // 0 if the line has no status
 	delete(fields, "took")
 	for key, text := range fields {
-		if fields[key] = textfile.Excerpt(text, 200); text == "" || strings.HasPrefix(text, "0001-01-01T") { // the zero time
+		limit := 200
+		if key == "usernames" { // so that a search finds them
+			limit = 8 << 10
+		}
+		if fields[key] = textfile.Excerpt(text, limit); text == "" || strings.HasPrefix(text, "0001-01-01T") { // the zero time
 			delete(fields, key)
 		}
 	}

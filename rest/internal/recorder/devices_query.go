@@ -80,3 +80,13 @@ func (r *Recorder) EachDevice(visit func(*Device)) {
 		batch = batch[:0]
 	})
 }
+
+// LastMessageAt returns when a client last published, or the zero time if that is not known.
+func (r *Recorder) LastMessageAt(clientID string) time.Time {
+	r.devices.mu.Lock()
+	defer r.devices.mu.Unlock()
+	if d := r.devices.devices[clientID]; d != nil {
+		return d.lastMessageAt()
+	}
+	return time.Time{}
+}

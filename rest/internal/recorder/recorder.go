@@ -225,6 +225,26 @@ func (r *Recorder) DropsOf(clientID string) apitypes.ClientDrops {
 	return r.drops.client(format.Truncate(clientID))
 }
 
+// CollectDrops brings RecordedDrops up to date.
+func (r *Recorder) CollectDrops() { r.drops.collect() }
+
+// RecordedDrops is like DropsOf, but neither waits for the stored counts nor collects the latest ones.
+func (r *Recorder) RecordedDrops(clientID string) apitypes.ClientDrops {
+	return r.drops.client(format.Truncate(clientID))
+}
+
+// RecordedLosses implements mqtt.LossRecords.
+func (r *Recorder) RecordedLosses(clientID string) (lost, withheld int64) {
+	drops := r.RecordedDrops(clientID)
+	for _, l := range drops.Lost {
+		lost += l.Count
+	}
+	if drops.Withheld != nil {
+		withheld = drops.Withheld.Count
+	}
+	return lost, withheld
+}
+
 // Changes returns the matching changes, newest first.
 func (r *Recorder) Changes(match func(*apitypes.Change) bool) []apitypes.Change {
 	r.persister.awaitLoaded()
@@ -236,3 +256,5 @@ func (r *Recorder) FailedLogins(limit int) []FailedLogin {
 	r.persister.awaitLoaded()
 	return r.failedLogins.newest(limit)
 }
+
+var _ mqtt.LossRecords = (*Recorder)(nil)

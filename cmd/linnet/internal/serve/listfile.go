@@ -133,6 +133,9 @@ func draftOf(list config.List, c rest.EntryChange, cfg *config.Config) (d *draft
 	if s.Name != c.Name && slices.Contains(names, d.name) {
 		return nil, d.explain(list, c, config.Problem{Key: "name", Text: "the name " + d.name + " is already used by another " + list.Noun()})
 	}
+	if d.name != c.Name && (d.name == "." || d.name == "..") { // a browser removes them from a path
+		return nil, d.explain(list, c, config.Problem{Key: "name", Text: "the name " + d.name + " cannot be used in a URL; choose another"})
+	}
 	d.edits = []config.StoredChange{s}
 	d.next, err = edited(cfg, s)
 	return d, d.explain(list, c, err)

@@ -70,7 +70,7 @@ func (m *certMaker) loadCA() error {
 		return fmt.Errorf("certs: %w", err)
 	}
 	if time.Now().After(pair.Leaf.NotAfter) {
-		return fmt.Errorf("certs: the CA in %s expired on %s; create a new one with another --dir", m.dir, pair.Leaf.NotAfter.Format(time.DateOnly))
+		return fmt.Errorf("certs: the CA in %s expired on %s; create a new one with another --dir", m.dir, pair.Leaf.NotAfter.Local().Format(time.DateOnly))
 	}
 	m.ca = pair.Leaf
 	m.key, _ = pair.PrivateKey.(crypto.Signer) // all keys of crypto/tls are

@@ -63,7 +63,7 @@ func newListCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *cob
 			table := tabwriter.NewWriter(std.Out, 0, 0, 2, ' ', 0)
 			_, _ = fmt.Fprintln(table, "NAME\tKIND\tSERIAL\tEXPIRES\tSTATUS") // Flush reports the errors
 			for _, l := range all {
-				_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Plain(l.Name), l.Kind, l.Serial, l.Expires.Format(time.DateOnly), l.Status)
+				_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Plain(l.Name), l.Kind, l.Serial, l.Expires.Local().Format(time.DateOnly), l.Status)
 			}
 			return table.Flush()
 		},

@@ -81,5 +81,5 @@ func (m *certMaker) renew(name string, changesNames bool) error {
 		return fmt.Errorf("certs: %w", err)
 	}
 	m.printHosts(template)
-	return m.std.Print(path + " is valid until " + template.NotAfter.Format(time.DateOnly) + "\n")
+	return m.std.Print(path + " is valid until " + template.NotAfter.Local().Format(time.DateOnly) + "\n")
 }

@@ -62,7 +62,7 @@ func (f *crlFlags) run(std cli.Streams, change func(*certMaker) error) error {
 	if err != nil {
 		return fmt.Errorf("certs: %w", err)
 	}
-	return std.Print(fmt.Sprintf("wrote %s, valid until %s; it applies to listeners that have it as tls.crl_file\n", path, m.until.Format(time.DateOnly)))
+	return std.Print(fmt.Sprintf("wrote %s, valid until %s; it applies to listeners that have it as tls.crl_file\n", path, m.until.Local().Format(time.DateOnly)))
 }
 
 func newCRLCommand(std cli.Streams) *cobra.Command {

@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/imports/migrate"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
+	"github.com/linnetmq/linnet/internal/timetext"
 )
 
 func newCluster(std cli.Streams) *cobra.Command {
@@ -104,7 +105,7 @@ func describeLoss(p cluster.ForcePreview) string {
 	}
 	since := "It is unknown when this node was last up to date"
 	if !p.Current.IsZero() {
-		since = fmt.Sprintf("This node was last up to date on %s, %v ago", p.Current.UTC().Format("2006-01-02 at 15:04 MST"), time.Since(p.Current).Round(time.Minute))
+		since = fmt.Sprintf("This node was last up to date on %s, %v ago", timetext.Format(p.Current), time.Since(p.Current).Round(time.Minute))
 	}
 	return text.String() + since + ". Anything that clients have sent since then may be lost."
 }

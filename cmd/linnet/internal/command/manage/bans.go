@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
+	"github.com/linnetmq/linnet/internal/timetext"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -21,18 +22,24 @@ func newBans(std cli.Streams) *cobra.Command {
 }
 
 func newListBans(std cli.Streams, use, short string) *cobra.Command {
-	f := &apiFlags{}
-	return apiCommand(use, short, "List the active bans of a running broker, newest first.", f, 0, 0,
+	f, search, limit := &apiFlags{}, "", 0
+	cmd := apiCommand(use, short, "List the active bans of a running broker, newest first.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			t := newTable(std.Out, f.json, "CLIENT", "USER", "NETWORK", "SINCE", "UNTIL", "BY", "REASON").ifEmpty(std.Err, "no active bans")
-			return printList(ctx, api, "/bans", t, banCells)
+			if search == "" && limit == 0 {
+				return printList(ctx, api, "/bans", t, banCells)
+			}
+			return printPages(ctx, api, std, pages{"/bans", "bans", url.Values{"search": {search}}, limit}, t, banCells)
 		})
+	cmd.Flags().StringVarP(&search, "search", "s", "", "only bans whose criteria or reason contain this `text`")
+	cmd.Flags().IntVarP(&limit, "limit", "n", 0, "maximum `number` of entries to print; 0 for all")
+	return cmd
 }
 
 func banCells(b *apitypes.Ban) []string {
 	until, by := "-", "operator"
 	if !b.Until.IsZero() {
-		until = b.Until.UTC().Format(time.RFC3339)
+		until = timetext.Format(b.Until)
 	}
 	if b.Automatic {
 		by = "broker"
@@ -65,7 +72,7 @@ func (f *banFlags) check(command string) error {
 }
 
 func newAddBan() *cobra.Command {
-	f, reason, duration := &banFlags{}, "", time.Duration(0)
+	f, reason, duration, until := &banFlags{}, "", time.Duration(0), time.Time{}
 	cmd := apiCommand("add", "Ban clients and disconnect them",
 		"Ban the clients that match all given criteria, and disconnect any that are\n"+
 			"connected. Bans persist across restarts. A ban with the same criteria is replaced.", &f.apiFlags, 0, 0,
@@ -73,7 +80,7 @@ func newAddBan() *cobra.Command {
 			if err := f.check("bans add"); err != nil {
 				return err
 			}
-			in := apitypes.Ban{ClientID: f.client, Username: f.username, Network: f.network, Tenant: f.tenant, Reason: reason}
+			in := apitypes.Ban{ClientID: f.client, Username: f.username, Network: f.network, Tenant: f.tenant, Reason: reason, Until: until}
 			if duration > 0 {
 				in.Until = time.Now().Add(duration).UTC().Truncate(time.Second)
 			}
@@ -81,6 +88,8 @@ func newAddBan() *cobra.Command {
 		})
 	f.criteria(cmd)
 	cmdline.DurationVar(cmd.Flags(), &duration, "for", 0, "`duration` of the ban, such as 24h or 7d (default: until it is removed)")
+	cmdline.FutureVar(cmd.Flags(), &until, "until", "`time` at which the ban ends, such as \"2027-01-04 22:00\"")
+	cmd.MarkFlagsMutuallyExclusive("for", "until")
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` to record with the ban, for operators")
 	return asking(cmd)
 }

@@ -118,7 +118,7 @@ func (a *addCertificate) run(ctx context.Context, api *apiClient, args []string)
 	if a.json {
 		return printJSON(a.std.Out, issued)
 	}
-	cli.Eprintf(a.std.Err, "issued certificate %s to user %s, valid until %s\n", issued.Serial, printable(name), issued.Expires.Format(time.DateOnly))
+	cli.Eprintf(a.std.Err, "issued certificate %s to user %s, valid until %s\n", issued.Serial, printable(name), issued.Expires.Local().Format(time.DateOnly))
 	return a.std.Print(paths)
 }
 

@@ -107,7 +107,7 @@ func (b *CertsBroker) List(ctx context.Context, expiring, asJSON bool) error {
 		} else if !c.LastUsed.IsZero() {
 			used = ago(&c.LastUsed) + " ago"
 		}
-		return []string{c.Username, c.Tenant, c.Serial, c.Expires.Format(time.DateOnly), status, used}
+		return []string{c.Username, c.Tenant, c.Serial, c.Expires.Local().Format(time.DateOnly), status, used}
 	})
 }
 

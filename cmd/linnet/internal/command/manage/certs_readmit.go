@@ -18,6 +18,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/internal/pemfile"
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/internal/timetext"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -29,7 +30,7 @@ const (
 var refusedCertificateColumns = []string{"NAME", "TENANT", "SERIAL", "EXPIRES", "REASON", "LAST TRIED", "ADDRESS"}
 
 func refusedCertificateCells(c *apitypes.RefusedCertificate) []string {
-	return []string{c.Username, c.Tenant, c.Serial, c.Expires.Format(time.DateOnly), c.Reason, ago(&c.LastRefused) + " ago", c.Remote}
+	return []string{c.Username, c.Tenant, c.Serial, c.Expires.Local().Format(time.DateOnly), c.Reason, ago(&c.LastRefused) + " ago", c.Remote}
 }
 
 func newRefusedCertificates(std cli.Streams) *cobra.Command {
@@ -127,7 +128,7 @@ func (r *readmission) withoutNamesakes(all []apitypes.RefusedCertificate) (uniqu
 			continue
 		}
 		cli.Eprintf(r.std.Err, "linnet: skipping %q, issued at %s: several certificates have this name, and one may be stolen; to readmit this one, run linnet certs add NAME --serial %s\n",
-			c.Username, c.Issued.Format(time.RFC3339), c.Serial)
+			c.Username, timetext.Format(c.Issued), c.Serial)
 	}
 	return unique
 }
@@ -210,5 +211,5 @@ func (a *deviceUsers) readmit(ctx context.Context, api *apiClient, request apity
 	if err := api.call(ctx, http.MethodPost, readmitPath, nil, request, &c); err != nil || a.json {
 		return c, err
 	}
-	return c, a.std.Print(fmt.Sprintf("readmitted %s, serial %s, valid until %s\n", printable(c.Username), c.Serial, c.Expires.Format(time.DateOnly)))
+	return c, a.std.Print(fmt.Sprintf("readmitted %s, serial %s, valid until %s\n", printable(c.Username), c.Serial, c.Expires.Local().Format(time.DateOnly)))
 }

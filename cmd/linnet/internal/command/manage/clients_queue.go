@@ -40,21 +40,27 @@ func (m *queuedEntry) cells() []string {
 	if payload == "" && m.PayloadBytes > 0 {
 		payload = "(requires the read scope)"
 	}
-	return []string{m.Topic, digits(m.QoS), state, age, expires, payload, m.ID}
+	return []string{m.Topic, digits(m.QoS), state, age, expires, payload}
 }
 
 const internalQueueHelp = "\nFor the queue of a bridge, CLIENT is linnet:bridge:NAME, and for a rule linnet:bridge:rule:NAME.\n" +
 	"The messages of an MQTT bridge with priority: high are in linnet:bridge:NAME~high."
 
 func newSessionQueue(std cli.Streams) *cobra.Command {
-	f, limit := &apiFlags{}, 0
+	f, limit, withIDs := &apiFlags{}, 0, false
 	cmd := apiCommand("queue CLIENT", "List the queued and unacknowledged messages of a session",
 		"List the messages that a client has not acknowledged, oldest first.\n"+
 			`The state is "sent" if the client has been sent the message, or may have been.`+internalQueueHelp, f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			t := newTable(std.Out, f.json, "TOPIC", "QOS", "STATE", "AGE", "EXPIRES", "PAYLOAD", "ID").ifEmpty(std.Err, "no messages are queued")
-			return printPages(ctx, api, std, pages{clientPath(args[0]) + "/queue", "messages", url.Values{}, limit}, t, (*queuedEntry).cells)
+			columns, cells := []string{"TOPIC", "QOS", "STATE", "AGE", "EXPIRES", "PAYLOAD"}, (*queuedEntry).cells
+			if withIDs {
+				columns = append([]string{"ID"}, columns...)
+				cells = func(m *queuedEntry) []string { return append([]string{m.ID}, m.cells()...) }
+			}
+			t := newTable(std.Out, f.json, columns...).ifEmpty(std.Err, "no messages are queued")
+			return printPages(ctx, api, std, pages{clientPath(args[0]) + "/queue", "messages", url.Values{}, limit}, t, cells)
 		})
+	cmd.Flags().BoolVar(&withIDs, "ids", false, "also show the IDs, for linnet sessions purge --id")
 	limitFlag(cmd, &limit)
 	return cmd
 }
@@ -100,7 +106,7 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 	cmd.Flags().StringVarP(&request.Filter, "topic", "t", "", "only messages whose topic matches this `filter`")
 	cmd.Flags().BoolVar(&request.Sent, "sent", false, "also remove QoS 1 messages that may have been sent, if their session is offline or a bridge's")
 	cmd.Flags().BoolVar(&all, "all", false, "purge the sessions of all clients; requires --topic")
-	cmd.Flags().StringSliceVar(&request.IDs, "id", nil, "only the message with this `ID` from linnet sessions queue; repeatable")
+	cmd.Flags().StringSliceVar(&request.IDs, "id", nil, "only the message with this `ID` from linnet sessions queue --ids; repeatable")
 	return asking(cmd)
 }
 

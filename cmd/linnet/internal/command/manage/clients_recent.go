@@ -12,15 +12,21 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 )
 
 // recentFlags add the clients that are not connected to "linnet clients".
-type recentFlags struct{ all, offline, problems bool }
+type recentFlags struct {
+	all, offline, problems bool
+	silent                 string
+}
 
 func (f *recentFlags) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&f.all, "all", "a", false, "also list the clients that are offline, with the reason")
 	cmd.Flags().BoolVar(&f.offline, "offline", false, "only clients that are offline")
 	cmd.Flags().BoolVar(&f.problems, "problems", false, "only clients that keep failing, or have not returned")
+	cmdline.PastVar(cmd.Flags(), &f.silent, "silent", "only clients that have published nothing since this `time`, such as 24h; implies --all")
 }
 
 // apply changes the query for connected clients, and reports whether any flag is set.
@@ -29,6 +35,7 @@ func (f *recentFlags) apply(query url.Values) bool {
 		return false
 	}
 	query.Set("recent", "true")
+	set(query, "silent", f.silent)
 	query.Set("problem", strconv.FormatBool(f.problems))
 	if query.Del("connected"); f.offline {
 		query.Set("connected", "false")

@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/internal/timetext"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -41,7 +43,7 @@ func newReplay(std cli.Streams) *cobra.Command {
 			if found.Messages == 0 {
 				return std.Print("the history has no messages for this group in that period\n")
 			}
-			summary := fmt.Sprintf("%s (%s), the oldest from %s", plural(found.Messages, "message"), bytesize.Format(found.Bytes), found.Oldest.Format(time.RFC3339))
+			summary := fmt.Sprintf("%s (%s), the oldest from %s", plural(found.Messages, "message"), bytesize.Format(found.Bytes), timetext.Format(found.Oldest))
 			if dryRun {
 				return std.Print(summary + "\n")
 			}
@@ -52,8 +54,8 @@ func newReplay(std cli.Streams) *cobra.Command {
 			n, err := api.replay(ctx, args[0], found.Oldest, found.To)
 			return errors.Join(std.Print(fmt.Sprintf("replayed %s of %s\n", digits(n), summary)), err)
 		})
-	cmd.Flags().StringVar(&since, "since", "", "start at this `time`: a duration before now, such as 6h, or a timestamp")
-	cmd.Flags().StringVar(&until, "until", "", "stop before this `time` (default now)")
+	cmdline.PastVar(cmd.Flags(), &since, "since", "start at this `time`: a duration before now, such as 6h, or a time such as \"2027-01-04 22:00\"")
+	cmdline.PastVar(cmd.Flags(), &until, "until", "stop before this `time` (default now)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only count the messages")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd

@@ -44,7 +44,9 @@ var entryExamples = map[string][]string{
 
 func (c entryCommands) route() string { return listRoutes[string(c.list)] }
 
-func (c entryCommands) path(name string) string { return c.route() + "/" + url.PathEscape(name) }
+func (c entryCommands) path(name string) string {
+	return c.route() + "/" + strings.ReplaceAll(url.PathEscape(name), ".", "%2E") // plain dots could be resolved as path segments
+}
 
 // text returns the YAML of an entry, which must exist.
 func (c entryCommands) text(ctx context.Context, api *apiClient, name string) (string, error) {

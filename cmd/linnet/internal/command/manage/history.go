@@ -15,6 +15,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
+	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/internal/timetext"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -92,15 +94,15 @@ func printConnectionLog(t *table, body json.RawMessage, asJSON bool) error {
 }
 
 func newChanges(std cli.Streams) *cobra.Command {
-	f, since, published := &historyFlags{}, time.Duration(0), false
+	f, since, published := &historyFlags{}, "", false
 	cmd := apiCommand("changes", "Show the audit log of the management API and the dashboard",
 		"List the changes made through the management API or the dashboard, and who made\n"+
 			"them, newest first. The log persists across restarts. A status of 400 or above\n"+
 			"means that the request changed nothing.", &f.apiFlags, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			query := url.Values{"published": {strconv.FormatBool(published)}}
-			if since != 0 {
-				query.Set("since", time.Now().Add(-since.Abs()).UTC().Format(time.RFC3339))
+			if from, err := timetext.Past(since, time.Now()); err == nil && since != "0" {
+				query.Set("since", from.UTC().Format(time.RFC3339))
 			}
 			body, err := f.fetch(ctx, api, "/changes", query)
 			if err != nil {
@@ -113,7 +115,7 @@ func newChanges(std cli.Streams) *cobra.Command {
 			return t.flush()
 		})
 	f.add(cmd, "name, address, request or details")
-	cmdline.DurationVar(cmd.Flags(), &since, "since", 0, "only changes within this `duration`, such as 24h or 7d")
+	cmdline.PastVar(cmd.Flags(), &since, "since", "only changes after this `time`, such as 24h, 7d or \"2027-01-04 22:00\"")
 	cmd.Flags().BoolVar(&published, "published", false, "list the requests that published messages instead")
 	return cmd
 }
@@ -124,7 +126,7 @@ func changeCells(c *apitypes.Change) []string {
 		details = append(details, "command="+c.Operation)
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Details)) {
-		details = append(details, key+"="+c.Details[key])
+		details = append(details, key+"="+timetext.Localize(textfile.Excerpt(c.Details[key], 200)))
 	}
-	return []string{c.At.UTC().Format(time.RFC3339), c.Who, c.From, strconv.Itoa(c.Status), c.Method + " " + c.Path, strings.Join(details, " ")}
+	return []string{timetext.Format(c.At), c.Who, c.From, strconv.Itoa(c.Status), c.Method + " " + c.Path, strings.Join(details, " ")}
 }

@@ -32,7 +32,7 @@ type keyEntry apitypes.Key
 func (k *keyEntry) cells() []string {
 	expires := "never"
 	if !k.Expires.IsZero() {
-		expires = k.Expires.Format(time.DateOnly)
+		expires = k.Expires.Local().Format(time.DateOnly)
 	}
 	names := make([]string, len(k.Scopes))
 	for i, scope := range k.Scopes {
@@ -49,15 +49,15 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var scopes []string
 	var tenant string
-	var duration time.Duration
+	var expires time.Time
 	cmd := apiCommand("create NAME", "Create an API key and print it; it cannot be shown again", "", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			in := map[string]any{"name": args[0], "scopes": scopes}
 			if tenant != "" {
 				in["tenant"] = tenant
 			}
-			if duration > 0 {
-				in["expires"] = time.Now().Add(duration)
+			if !expires.IsZero() {
+				in["expires"] = expires
 			}
 			var created struct{ Token string }
 			if err := api.call(ctx, http.MethodPost, "/keys", nil, in, printedOrDecoded(std.Out, f.json, &created)); err != nil || f.json {
@@ -68,7 +68,7 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 		})
 	cmd.Flags().StringSliceVar(&scopes, "scope", []string{"read"}, "permissions of the key: metrics (includes health), inspect (read without payloads), read, publish, certificates (issue to devices) or admin")
 	cmd.Flags().Var((*cmdline.FuncText)(&tenant), "tenant", "confine the key to this `tenant`")
-	cmdline.DurationVar(cmd.Flags(), &duration, "expires", 0, "`duration` until the key expires, such as 12h or 365d (default: never)")
+	cmdline.FutureVar(cmd.Flags(), &expires, "expires", "`when` the key expires, such as 12h, 365d or \"2027-01-04 22:00\" (default: never)")
 	return cmd
 }
 

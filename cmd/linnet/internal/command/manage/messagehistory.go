@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
@@ -61,8 +62,8 @@ func newExportHistory(std cli.Streams) *cobra.Command {
 			}
 			return err
 		})
-	cmd.Flags().StringVar(&since, "since", "", "start `time`, such as 1h, 7d or 2026-12-21T10:00:00Z")
-	cmd.Flags().StringVar(&until, "until", "", "end `time` (exclusive), in the same formats as --since")
+	cmdline.PastVar(cmd.Flags(), &since, "since", "start `time`, such as 1h, 7d or \"2027-01-04 22:00\"")
+	cmdline.PastVar(cmd.Flags(), &until, "until", "end `time` (exclusive), in the same formats as --since")
 	cmd.Flags().IntVar(&last, "last", 0, "export only this `number` of the most recent messages per topic")
 	cmd.Flags().BoolVar(&csv, "csv", false, "print CSV")
 	return cmd

@@ -17,6 +17,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/internal/timetext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -39,6 +40,9 @@ func showObject(out io.Writer, asJSON bool, raw json.RawMessage) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		lines := []string{formatValue(fields[name])}
+		if slices.Contains(timeFields, name) || strings.HasSuffix(name, "_at") {
+			lines[0] = timetext.Localize(lines[0])
+		}
 		if inner, ok := fields[name].(map[string]any); ok {
 			lines = nil
 			for _, key := range slices.Sorted(maps.Keys(inner)) {
@@ -218,3 +222,6 @@ func uptimeText(seconds int64) string {
 	}
 	return fmt.Sprintf("%ds", seconds)
 }
+
+// timeFields are the times whose names do not end with _at.
+var timeFields = []string{"at", "created", "expires", "oldest", "since", "until", "used"}

@@ -113,7 +113,7 @@ func listenerSummary(listeners []apitypes.Listener) string {
 	for _, l := range listeners {
 		text := printable(l.Protocol + " " + l.Address)
 		if !l.CertificateExpires.IsZero() {
-			text += " (certificate valid until " + l.CertificateExpires.Format(time.DateOnly) + ")"
+			text += " (certificate valid until " + l.CertificateExpires.Local().Format(time.DateOnly) + ")"
 		}
 		if l.Protocol != "memory" {
 			all = append(all, text)

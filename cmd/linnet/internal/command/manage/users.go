@@ -38,7 +38,7 @@ func newGroups(std cli.Streams) *cobra.Command { return objectCommands{std, user
 
 func newRoles(std cli.Streams) *cobra.Command {
 	c := objectCommands{std, userdb.KindRole}
-	return c.root(c.addRule(), c.removeRule())
+	return c.root(c.addRule(), c.removeRule(), newAssignRole(std))
 }
 
 func (c objectCommands) root(more ...*cobra.Command) *cobra.Command {

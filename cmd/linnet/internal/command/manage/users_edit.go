@@ -15,7 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/duration"
+	"github.com/linnetmq/linnet/internal/timetext"
 )
 
 // objectFlags collects the changes that the flags of add and set request, in their order.
@@ -121,14 +121,15 @@ func (f *objectFlags) define(cmd *cobra.Command, kind userdb.Kind, isNew bool) {
 	}
 }
 
-const expiryForms = "a duration such as 90d, a time such as 2030-01-31T00:00:00Z, or never"
+const expiryForms = `a duration such as 90d, a time such as "2030-01-31 22:00", or never`
 
-func setExpiry(o *databaseObject, value string) (err error) {
-	if d, ok := duration.Parse(value); ok && d > 0 {
-		o.Expires = time.Now().Add(d).UTC().Truncate(time.Second)
-	} else if o.Expires, err = time.Parse(time.RFC3339, value); err != nil && value != "never" {
+func setExpiry(o *databaseObject, value string) error {
+	now := time.Now()
+	expires, err := timetext.Future(value, now)
+	if err != nil && value != "never" || expires.Equal(now) {
 		return errors.New("use " + expiryForms)
 	}
+	o.Expires = expires.UTC().Truncate(time.Second)
 	return nil
 }
 

@@ -32,6 +32,7 @@ type userImport struct {
 	std           cli.Streams
 	format        string
 	loginMethod   string
+	roles         []string
 	merge         bool
 	dryRun        bool
 	moveUsers     bool
@@ -55,6 +56,7 @@ func newImportUsers(std cli.Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&im.dryRun, "dry-run", false, "check the file and show what it would change, without changing anything")
 	cmd.Flags().BoolVar(&im.moveUsers, "move-users", false, "allow the file to take users out of their tenant")
 	cmd.Flags().StringVar(&im.loginMethod, "login-method", "", "set this login `method` for all users in the file: password, certificate or any")
+	cmd.Flags().StringArrayVar(&im.roles, "role", nil, "add this `role` to all users in the file; repeatable")
 	cmd.Flags().BoolVar(&im.replaceCommon, "replace-common-rules", false, "for acl and emqx, allow removing the common and anonymous rules of an earlier import")
 	return asking(cmd)
 }
@@ -179,7 +181,7 @@ func (im *userImport) upload(ctx context.Context, api *apiClient, progress *cli.
 	if im.format == "csv" {
 		kind = "text/csv"
 	}
-	query := url.Values{"merge": {strconv.FormatBool(im.merge)}}
+	query := url.Values{"merge": {strconv.FormatBool(im.merge)}, "role": im.roles}
 	if im.moveUsers {
 		query.Set("move_users", "true")
 	}

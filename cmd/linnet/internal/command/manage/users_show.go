@@ -10,7 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
+	"github.com/linnetmq/linnet/internal/timetext"
+	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
 func (c objectCommands) list(use, short string) *cobra.Command {
@@ -26,7 +29,7 @@ func (c objectCommands) list(use, short string) *cobra.Command {
 		set(p.query, "role", role)
 		set(p.query, "group", group)
 		set(p.query, "tenant", tenant)
-		return printPages(ctx, api, c.std, p, newTable(c.std.Out, f.json, header...).ifEmpty(c.std.Err, "no "+string(c.kind)+"s found"), func(o *databaseObject) []string {
+		err := printPages(ctx, api, c.std, p, newTable(c.std.Out, f.json, header...).ifEmpty(c.std.Err, "no "+string(c.kind)+"s found"), func(o *databaseObject) []string {
 			switch c.kind {
 			case userdb.KindGroup:
 				return []string{o.Name, linkNames(o.Roles), o.Description}
@@ -36,6 +39,12 @@ func (c objectCommands) list(use, short string) *cobra.Command {
 				return []string{o.Username, o.status(), linkNames(o.Roles), linkNames(o.Groups), digits(len(o.Rules))}
 			}
 		})
+		if c.kind == userdb.KindUser && isUnknownPath(err) && role+group+tenant == "" {
+			if ofFile := printFileUsers(ctx, api, c.std, f.json, search, limit); !hasStatus(ofFile, http.StatusNotImplemented) {
+				return ofFile
+			}
+		}
+		return err
 	})
 	cmd.Flags().StringVar(&search, "search", "", "list only the names that contain this `string`")
 	if c.kind != userdb.KindRole {
@@ -123,10 +132,10 @@ func (c objectCommands) print(ctx context.Context, api *apiClient, name string, 
 		{"groups", linkNames(o.Groups)},
 	}
 	if !o.Expires.IsZero() {
-		fields = append(fields, [2]string{"expires", o.Expires.UTC().Format(time.RFC3339)})
+		fields = append(fields, [2]string{"expires", timetext.Format(o.Expires)})
 	}
 	if !o.OldUntil.IsZero() {
-		fields = append(fields, [2]string{"old password", "valid until " + o.OldUntil.UTC().Format(time.RFC3339)})
+		fields = append(fields, [2]string{"old password", "valid until " + timetext.Format(o.OldUntil)})
 	}
 	for i, rule := range o.Rules {
 		fields = append(fields, [2]string{"rule " + digits(i+1), ruleText(rule)})
@@ -138,4 +147,12 @@ func (c objectCommands) print(ctx context.Context, api *apiClient, name string, 
 		}
 	}
 	return c.std.Print(b.String())
+}
+
+// printFileUsers lists the users of the password file.
+func printFileUsers(ctx context.Context, api *apiClient, std cli.Streams, asJSON bool, search string, limit int) error {
+	t := newTable(std.Out, asJSON, "NAME", "HASH", "DEFINED IN").ifEmpty(std.Err, "no users found")
+	return printPages(ctx, api, std, pages{"/users", "users", url.Values{"search": {search}}, limit}, t, func(u *apitypes.User) []string {
+		return []string{u.Username, u.Hash, u.DefinedIn}
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/internal/timetext"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -63,7 +64,7 @@ func showWhy(out io.Writer, asJSON bool, raw json.RawMessage) error {
 			mark = "!!"
 		}
 		if err == nil && !asJSON {
-			_, err = fmt.Fprintf(out, "%s  %-*s  %s\n", mark, width, finding.Check, printableText(finding.Text))
+			_, err = fmt.Fprintf(out, "%s  %-*s  %s\n", mark, width, finding.Check, printableText(timetext.Localize(finding.Text)))
 		}
 	}
 	if err == nil && !asJSON {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/internal/timetext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -13,17 +14,13 @@ func (f *subFlags) requestHistory(props *packets.Properties, v packets.Version) 
 	if f.since == "" {
 		return nil
 	}
-	q, err := mqtt.ParseHistoryQuery(f.since, time.Now())
-	if err != nil {
+	since := timetext.Portable(f.since) // in UTC, because the sign of a time zone would be a wildcard
+	if _, err := mqtt.ParseHistoryQuery(since, time.Now()); err != nil {
 		return cli.Usagef("flag --since: %w", err)
 	}
 	if v == packets.V5 {
-		props.User = append(props.User, packets.UserProperty{Key: mqtt.HistoryProperty, Value: f.since})
+		props.User = append(props.User, packets.UserProperty{Key: mqtt.HistoryProperty, Value: since})
 		return nil
-	}
-	since := f.since
-	if _, err := time.Parse(time.RFC3339, since); err == nil {
-		since = q.From.UTC().Format(time.RFC3339Nano) // the sign of a time zone would be a wildcard
 	}
 	f.prefix = "$history/" + since + "/"
 	return nil

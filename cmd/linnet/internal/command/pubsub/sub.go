@@ -58,7 +58,7 @@ func NewSub(std cli.Streams) *cobra.Command {
 	flags.StringArrayVarP(&f.filters, "topic", "t", nil, "topic `filter` to subscribe to; can be repeated")
 	flags.StringArrayVarP(&f.exclude, "filter-out", "T", nil, "do not print messages whose topic matches this `filter`")
 	flags.StringArrayVarP(&f.unsubscribe, "unsubscribe", "U", nil, "topic `filter` to unsubscribe from first, when resuming a session")
-	flags.StringVar(&f.since, "since", "", "first replay message history from a `time` such as 1h, 7d or 2026-12-21T10:00:00Z; a plain number replays that many messages per topic")
+	flags.StringVar(&f.since, "since", "", "first replay message history from a `time` such as 1h, 7d or \"2027-01-04 22:00\"; a plain number replays that many messages per topic")
 	flags.IntVarP(&f.count, "count", "C", 0, "exit after this `number` of messages")
 	cmdline.SecondsVarP(flags, &f.seconds, "timeout", "W", 0, "exit after this many `seconds`, or after a duration such as 5m")
 	flags.StringVarP(&f.format, "format", "F", "", "output `format`; see the placeholders above")

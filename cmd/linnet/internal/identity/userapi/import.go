@@ -39,10 +39,11 @@ func bulkContent() map[string]*huma.MediaType {
 
 // importInput gives the operation the body as a stream.
 type importInput struct {
-	Merge       bool   `query:"merge" default:"true" doc:"If true, an existing object keeps the fields that the file omits. If false, it is replaced completely."`
-	DryRun      bool   `query:"dry_run" doc:"If true, the file is checked and the result is reported, but nothing changes."`
-	MoveUsers   bool   `query:"move_users" doc:"If true, the file may take users out of their tenant. Otherwise that is an error."`
-	LoginMethod string `query:"login_method" enum:"any,password,certificate" doc:"The login method of all users in the file, whatever the file or the database has for them."`
+	Merge       bool     `query:"merge" default:"true" doc:"If true, an existing object keeps the fields that the file omits. If false, it is replaced completely."`
+	DryRun      bool     `query:"dry_run" doc:"If true, the file is checked and the result is reported, but nothing changes."`
+	MoveUsers   bool     `query:"move_users" doc:"If true, the file may take users out of their tenant. Otherwise that is an error."`
+	LoginMethod string   `query:"login_method" enum:"any,password,certificate" doc:"The login method of all users in the file, whatever the file or the database has for them."`
+	Roles       []string `query:"role,explode" maxItems:"100" doc:"A role to add to all users in the file. It can be repeated."`
 	request     huma.Context
 }
 
@@ -88,6 +89,7 @@ func (r *routes) importAll(ctx context.Context, in *importInput) (*struct{ Body 
 	kind := strings.ToLower(in.request.Header("Content-Type"))
 	in.Merge = in.Merge || strings.HasPrefix(kind, passwdType)
 	im := &importer{merge: in.Merge, dryRun: in.DryRun, moveUsers: in.MoveUsers, loginMethod: userdb.LoginMethod(in.LoginMethod), canceled: ctx.Err}
+	im.roles = in.Roles
 	_, err := r.db().Import(ctx, nil, func(tx *userdb.Tx) error {
 		im.tx = tx
 		r.importing.Store(im)
@@ -106,6 +108,9 @@ func (r *routes) importAll(ctx context.Context, in *importInput) (*struct{ Body 
 	}
 	result := importResult(im.result())
 	r.Audit(ctx, slog.Bool("merge", in.Merge), slog.Bool("dry_run", in.DryRun), slog.String("content", auditText(result)))
+	if !in.DryRun {
+		r.Audit(ctx, im.usernames.attr())
+	}
 	return &struct{ Body importResult }{result}, r.problem(r.db().Applied(ctx))
 }
 
@@ -116,6 +121,8 @@ type importer struct {
 	dryRun      bool
 	moveUsers   bool
 	loginMethod userdb.LoginMethod // replaces that of every user, unless it is ""
+	roles       []string           // are added to every user
+	usernames   nameList
 	summary     userdb.ImportSummary
 	unpermitted int // the number of added users without permissions of their own
 	canceled    func() error
@@ -172,6 +179,10 @@ func (im *importer) put(e *entry) error {
 	return e.write(func(o userdb.Object) error {
 		if u, ok := o.(*userdb.User); ok {
 			u.LoginMethod = cmp.Or(im.loginMethod, u.LoginMethod)
+			for _, role := range im.roles {
+				setRole(u, role, true)
+			}
+			im.usernames.add(u.Name)
 			if err := im.summarize(u); err != nil {
 				return err
 			}

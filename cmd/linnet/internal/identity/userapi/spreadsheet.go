@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/internal/timetext"
 )
 
 // Spreadsheets write booleans in the user's language.
@@ -30,7 +31,7 @@ func parseBool(word string) (bool, error) {
 // parseTime accepts the dates of spreadsheets, with an optional time, in UTC. It does not guess the century, or the
 // order of day and month.
 func parseTime(text string) (t time.Time, _ error) {
-	if exact, err := time.Parse(time.RFC3339, text); err == nil || text == "" {
+	if exact, ok := timetext.Parse(text, time.UTC); ok || text == "" {
 		return exact, nil
 	}
 	for _, date := range []string{"2006-1-2", "2006/1/2", "2.1.2006", "1/2/2006", "2/1/2006", "1-2-2006", "2-1-2006", "2-Jan-2006"} {

@@ -91,6 +91,9 @@ func (tx *Tx) review(key string, previous, r *record) {
 			tx.Warnf("%s, rule %d %.400s", describe(key), i+1, warning)
 		}
 	}
+	if !tx.bulk && tx.run == nil {
+		tx.reviewShadowed(key, previous, r)
+	}
 	if key[:1] != userPrefix || tx.db.reviewer == nil || tx.unsaved {
 		return
 	}
@@ -99,6 +102,44 @@ func (tx *Tx) review(key string, previous, r *record) {
 		before = previous.user(key[1:])
 	}
 	tx.reviewUser(key, before, r.user(key[1:]))
+}
+
+// maximumReviewedRules bounds the quadratic work of reviewShadowed.
+const maximumReviewedRules = 1000
+
+// reviewShadowed warns about the deny rules that an earlier allow rule makes unreachable, if the rules have changed.
+func (tx *Tx) reviewShadowed(key string, previous, r *record) {
+	if len(r.Rules) > maximumReviewedRules || previous != nil && slices.Equal(previous.Rules, r.Rules) {
+		return
+	}
+	for i := range r.Rules {
+		if deny := &r.Rules[i]; !deny.Allow {
+			if j := slices.IndexFunc(r.Rules[:i], deny.isShadowedBy); j >= 0 {
+				tx.Warnf("%s, rule %d (%.200s) has no effect, because rule %d (%.200s) matches first; move it before that rule", describe(key), i+1, *deny, j+1, r.Rules[j])
+			}
+		}
+	}
+}
+
+// reviewName warns if a username cannot replace the %u in an allow rule of the user or its roles.
+func (tx *Tx) reviewName(u *User) {
+	if !strings.ContainsAny(u.Name, "/+#") {
+		return
+	}
+	rules, roles := slices.Clone(u.Rules), slices.Clone(u.Roles)
+	for _, link := range u.Groups {
+		if g, err := tx.Group(link.Name); err == nil { // the write has checked the links
+			roles = append(roles, g.Roles...)
+		}
+	}
+	for _, link := range roles {
+		if role, err := tx.Role(link.Name); err == nil {
+			rules = append(rules, role.Rules...)
+		}
+	}
+	if i := slices.IndexFunc(rules, func(r Rule) bool { return r.Allow && r.Match != Literal && strings.Contains(r.Topic, "%u") }); i >= 0 {
+		tx.Warnf("user %.200q has / + or # in its name, so the rule %.200q does not apply to it; use another name, or a rule with the whole topic", u.Name, rules[i].String())
+	}
 }
 
 func (tx *Tx) reviewUser(key string, previous, next *User) {

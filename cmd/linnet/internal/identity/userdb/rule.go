@@ -124,6 +124,12 @@ func (r *Rule) warning() string {
 	return t.Warning(advice)
 }
 
+// isShadowedBy reports whether an allow rule matches every request that r does.
+func (r *Rule) isShadowedBy(allow Rule) bool {
+	isGeneral := allow.Allow && allow.Match == Pattern && allow.template().Count() == 0 && (allow.ClientID == "" || allow.ClientID == r.ClientID)
+	return isGeneral && r.Match == Pattern && r.Action.covers()&^allow.Action.covers() == 0 && topics.Covers(allow.Topic, r.Topic)
+}
+
 // HasPartialPlaceholder reports whether %u or %c stands for a part of a level, which Mosquitto does not support.
 func (r Rule) HasPartialPlaceholder() bool {
 	return r.template().Count() > topictemplate.New(r.Topic, topictemplate.PercentLevels).Count()

@@ -202,6 +202,9 @@ func (tx *Tx) put(o Object, mode putMode) error {
 		return err
 	}
 	tx.review(key, previous, r)
+	if u, ok := o.(*User); ok && !tx.unsaved {
+		tx.reviewName(u)
+	}
 	*o.version() = tx.version
 	return tx.run.count(tx, key, current == nil)
 }

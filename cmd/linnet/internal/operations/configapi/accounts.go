@@ -67,6 +67,9 @@ func (a *api) addAccount(ctx context.Context, in *body[newAccount]) (*struct{}, 
 	if strings.Trim(u.Name, ".") == "" || strings.TrimSpace(u.Name) != u.Name || strings.ContainsFunc(u.Name, func(r rune) bool { return r == '/' || !unicode.IsPrint(r) }) {
 		return nil, huma.Error422UnprocessableEntity("name: use printable characters, without slashes or surrounding spaces, and not only dots")
 	}
+	if u.Name == rest.AdminUser {
+		return nil, huma.Error409Conflict("the account admin is built in; choose another name")
+	}
 	if in.Body.Tenant != nil {
 		u.Tenant = *in.Body.Tenant
 		a.host.Audit(ctx, slog.String("tenant", u.Tenant))
@@ -124,8 +127,9 @@ func (a *api) changeAccount(ctx context.Context, in *changeAccountInput) (*apity
 	if in.Body.Password == nil && in.Body.Scopes == nil {
 		return nil, huma.Error422UnprocessableEntity("set password, scopes or both")
 	}
-	var revoked []string
+	var revoked, blocked []string
 	err := a.editAccount(ctx, in.Name, func(u *config.AdminUser) (_ config.StoredChange, err error) {
+		blocked = a.host.AccountWarnings(u.Name, u.Tenant)
 		if in.Body.Scopes != nil {
 			u.Scopes = in.Body.Scopes
 			if !slices.Contains(u.Scopes, string(apitypes.ScopeAdmin)) {
@@ -148,7 +152,7 @@ func (a *api) changeAccount(ctx context.Context, in *changeAccountInput) (*apity
 	if err != nil {
 		return nil, err
 	}
-	return rest.Warn(revoked), nil
+	return rest.Warn(append(blocked, revoked...)), nil
 }
 
 // revocations returns a warning for each API key of an account that is about to lose them.
