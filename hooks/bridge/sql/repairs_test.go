@@ -58,7 +58,7 @@ func TestRepairsOfPostgreSQL(t *testing.T) {
 		// The server is read-only, like a replica whose primary is down.
 		repairtest.PartDown: cell("read", "ALTER ROLE NAME SET default_transaction_read_only = on"+disconnect, "ALTER ROLE NAME RESET ALL"),
 		repairtest.Refusing: cell("row-level security", "ALTER TABLE NAME ENABLE ROW LEVEL SECURITY", "CREATE POLICY any_row ON NAME FOR INSERT WITH CHECK (true)"),
-		repairtest.NoPlace: cell("no partition", "ALTER TABLE NAME RENAME TO NAME_all; CREATE TABLE NAME (n int) PARTITION BY RANGE (n); GRANT INSERT ON NAME TO NAME",
+		repairtest.NoPlace: cell("no partition", "ALTER TABLE NAME rename TO NAME_all; CREATE TABLE NAME (n int) PARTITION BY RANGE (n); GRANT INSERT ON NAME TO NAME",
 			"ALTER TABLE NAME ATTACH PARTITION NAME_all DEFAULT"),
 	}.Run(t)
 }
