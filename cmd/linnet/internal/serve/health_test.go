@@ -144,7 +144,7 @@ var brokenStates = []healthState{
 	{"a bridge's target is down", "bridge", httpBridge(0, "${payload}"), oneRound},
 	{"a bridge's target is overloaded", "bridge", httpBridge(503, "${payload}"), oneRound},
 	{"a bridge has a wrong path", "bridge", httpBridge(404, "${payload}"), oneRound},
-	{"a bridge's target rejects everything", "bridge_refusing", httpBridge(400, "${payload}"), oneRound},
+	{"a bridge's target rejects everything", "bridge", httpBridge(400, "${payload}"), oneRound},
 	{"one odd reading under a bridge", "dead_letters", httpBridge(200, "${payload.temp}"), afterMessage("plant/0", "unavailable")},
 	{"a bridge cannot convert some messages", "dead_letters", httpBridge(200, "${payload.temp}"), amidTraffic("plant/0", "unavailable")},
 	{"a bridge has a wrong field", "empty_placeholder", httpBridge(200, `{"t": ${payload.t}}`), oneRound},
