@@ -159,7 +159,8 @@ func (s *Lines) Refuse(m Message, err error, missing bool, sent uint64, now time
 	if l.err == nil {
 		l.since = now
 	}
-	if l.err, l.isMissing = err, missing; missing {
+	l.isMissing = missing || l.isMissing && len(l.refused) > 0 // for the whole pass, so that PassedMissing covers them all
+	if l.err = err; missing {
 		l.proof = 0
 	}
 	isCrowded := s.count > s.options.Messages || len(s.lines) > s.options.Destinations
