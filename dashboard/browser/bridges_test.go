@@ -33,6 +33,7 @@ func TestBridges(t *testing.T) {
 	p.click("Pause")
 	p.see(".state", "cloud is paused")
 	p.click("Resume")
+	p.confirm("bridge_resumed", "1 queued message")
 	p.see(".state", "cloud is not connected")
 	there := startBroker(t, "--port", "127.0.0.1:"+port)
 	p.click("Retry now")
@@ -40,6 +41,30 @@ func TestBridges(t *testing.T) {
 	p.see(".card", "connected")
 	there.stop()
 	p.see(".state", "cloud is not connected")
+}
+
+// Renaming a bridge asks about its backlog, and the page then shows what is stranded.
+func TestRenamedBridgeStrandsItsQueue(t *testing.T) {
+	t.Parallel()
+	file, _ := bridgeTo(t)
+	b := startBroker(t, "--config", file)
+	for range 3 {
+		b.api("POST", "publish", `{"topic":"greenhouse/light","payload":"on","qos":1}`, nil)
+	}
+	p := logIn(t, b)
+	p.open("#/bridge/cloud")
+	p.fill("Name", "sky")
+	p.click("Save")
+	p.see("dialog", "3 queued messages")
+	p.accessible("the effects of a change")
+	p.click("Cancel")
+	p.see("[role=alert]", "Nothing was changed")
+	p.has("Name", "sky")
+	p.click("Save")
+	p.confirm("queue_stranded", "3 queued messages")
+	p.see(".state", "3 undelivered")
+	p.click("Delete session on the queue’s page")
+	p.until("the same count", `/Undelivered\s+3\b/.test(all('main')[0].innerText)`)
 }
 
 // An administrator can open the page without bridges, to create the first one.
@@ -66,8 +91,13 @@ func TestRefusedMessages(t *testing.T) {
 	p.see(".notices", "1 message requeued.")
 	p.see("table", "Show 2")
 	p.click("Delete all")
-	p.click("Delete")
-	p.see(".state", "Healthy")
+	p.see("dialog", "1 dead-lettered message")
+	b.api("POST", "publish", `{"topic":"s/late","payload":"cut","qos":1}`, nil)
+	p.see("table", "Show 3")
+	p.confirm("dead_letters_deleted", "1 dead-lettered message")
+	p.see(".notices", "1 message deleted")
+	p.gone("table", "Show 2")
+	p.see("table", "Show 3") // it arrived after the question
 }
 
 // A target that refuses everything is not shown as unreachable, and a rule shows that it is at its limit.

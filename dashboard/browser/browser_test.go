@@ -246,6 +246,13 @@ func (p *tab) doubleClick(text, between string) {
 	p.run(chromedp.MouseClickXY(x, y, chromedp.ClickCount(2)))
 }
 
+// confirm waits until a dialog lists the effect with a code and a text, and agrees to it.
+func (p *tab) confirm(code, text string) {
+	p.t.Helper()
+	p.see("dialog [data-effect="+code+"]", text)
+	p.until("the confirmation", `{ const dialog = all('dialog').at(-1); dialog.querySelector('button.danger').click(); return new Promise((closed) => { dialog.onclose = () => closed(true); }); }`)
+}
+
 // has waits until the field with a label has a value.
 func (p *tab) has(label, value string) {
 	p.t.Helper()

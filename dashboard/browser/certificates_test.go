@@ -67,18 +67,16 @@ func TestFromPlainStartToRestore(t *testing.T) {
 	p.click("Change secure")
 	p.fill("Host names", "127.0.0.1")
 	p.click("Save")
-	p.see("dialog", "no longer covers")
-	p.click("Change anyway")
+	p.confirm("clients_locked_out", "no longer covers")
 	p.see(".notices", "is valid for 127.0.0.1.")
 	p.click("Delete mqtt")
-	p.click("Delete")
-	p.see("dialog", "This change would disconnect 1 client.")
+	p.see("dialog", "Disconnects 1 client.")
 	p.click("Cancel")
 	p.see(".notices", "Nothing was changed")
 
 	p.open("#/users/users/stolen")
 	p.click("Revoke certificate")
-	p.click("Revoke")
+	p.confirm("certificates_revoked", "stolen")
 	p.see("main", "None from the broker’s CA")
 	select {
 	case <-stolen.Done():

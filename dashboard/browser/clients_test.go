@@ -59,8 +59,8 @@ func TestSeveralClients(t *testing.T) {
 	p.see(".notices", "0 clients disconnected, 1 already gone")
 	p.fill("Select truck-12", "")
 	p.click("Delete sessions")
-	p.click("Delete")
-	p.see(".notices", "1 client deleted")
+	p.confirm("sessions_deleted", "1 session")
+	p.see(".notices", "1 session deleted")
 	p.see(".empty", "No clients match")
 
 	p.click("Subscriptions")

@@ -24,9 +24,9 @@ func TestConsumerGroups(t *testing.T) {
 	p.see("main", "Messages per second")
 	p.accessible("a consumer group")
 	p.click("Replay")
-	p.click("Count messages")
-	p.see("dialog", "Replay 1 message?")
-	p.click("Start replay")
+	p.fill("Since", "2020-01-04 22:00")
+	p.click("Replay")
+	p.confirm("messages_replayed", "1 message")
 	p.see(group, "2 messages")
 
 	worker, err := client.Dial(t.Context(), client.Options{URL: b.urls[0], ClientID: "importer"})
@@ -37,4 +37,9 @@ func TestConsumerGroups(t *testing.T) {
 	p.see("table", "importer")
 	p.see(group, "0 messages")
 	p.gone(group, "No worker is connected")
+
+	p.click("Create group")
+	p.fill("Name", "second")
+	p.click("Save")
+	p.see(`[aria-label="Group second"]`, "Replay")
 }

@@ -25,7 +25,7 @@ func TestEditBridgesAndHistories(t *testing.T) {
 	p.see("[aria-label=out]", "s/#")
 	p.click("Edit: out")
 	p.click("Delete")
-	p.click("Delete")
+	p.confirm("entries_deleted", "out")
 	p.see("main", "No bridges are configured")
 
 	p.open("#/histories")
@@ -37,8 +37,6 @@ func TestEditBridgesAndHistories(t *testing.T) {
 	p.fill("Filters", "lower/#")
 	p.fill("Age", "1h")
 	p.click("Save")
-	p.see("dialog", "permanently deletes")
-	p.click("Save anyway")
 	p.see("[aria-label=sensors]", "lower/#")
 	saved, err := os.ReadFile(file)
 	if err != nil || !strings.HasPrefix(string(saved), "# Ours.\n") {

@@ -25,8 +25,7 @@ func TestClientQueue(t *testing.T) {
 	p.see(".queue", "cmd/0")
 	p.fill("Topics to purge", "cmd/0")
 	p.click("Purge")
-	p.see("dialog", "its unsent messages for cmd/0")
-	p.click("Remove messages")
+	p.confirm("queue_purged", "1 queued message")
 	p.see(".notices", "1 message removed, 0 already sent")
 	p.gone(".queue", "cmd/0")
 	p.see("main", "purged by an operator")
@@ -34,7 +33,16 @@ func TestClientQueue(t *testing.T) {
 	p.fill("Also sent messages", "")
 	p.fill("From all clients", "")
 	p.click("Purge")
-	p.see("dialog", "Every client will lose its unacknowledged messages for cmd/1")
-	p.click("Remove messages")
+	p.confirm("queue_purged", "1 queued message")
 	p.see(".notices", "1 message removed, of which 0 may have arrived")
+
+	b.api("POST", "clients/truck-12/purge", `{}`, nil)
+	for _, command := range []string{"open", "close"} {
+		b.api("POST", "publish", `{"topic":"cmd/door","payload":"`+command+`","qos":1}`, nil)
+	}
+	p.fill("Select cmd/door open", "")
+	p.click("Withdraw 1 message")
+	p.confirm("queue_purged", "1 queued message")
+	p.gone(".queue", "open")
+	p.see(".queue", "close")
 }

@@ -121,7 +121,7 @@ func TestWriteRule(t *testing.T) {
 	p.see(".rule", "payload > 22")
 	p.click("Edit: warm")
 	p.click("Delete")
-	p.click("Delete")
+	p.confirm("entries_deleted", "warm")
 	p.see("main", "No rules are configured")
 	checkFile()
 }

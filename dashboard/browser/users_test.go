@@ -68,8 +68,6 @@ func (p *tab) importFile(name, text string) {
 	p.click("Import and export")
 	p.run(chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), []string{file}))
 	p.click("Import")
-	p.see("dialog", name)
-	p.click("Import")
 }
 
 func TestUsersReadOnly(t *testing.T) {
@@ -116,11 +114,13 @@ func TestUsersReadOnly(t *testing.T) {
 
 	p.fill("New password", "second password")
 	p.until("no stored password", `!JSON.stringify([sessionStorage, localStorage]).includes('second')`)
-	p.save()
+	p.click("Save")
+	p.confirm("clients_disconnected", "1 client")
+	p.gone("main", "Unsaved changes")
 	connect("first password", false)
 	p.click("Users")
 	p.click("Disable ann")
-	p.click("Disable")
+	p.confirm("user_disabled", "ann")
 	p.see("tbody", "disabled, read-only")
 	connect("second password", false)
 	p.click("Enable ann")
@@ -211,7 +211,6 @@ func TestUsersConflicts(t *testing.T) {
 	}
 	theirs("third")
 	p.click("Delete user")
-	p.click("Delete")
 	p.see("[role=alert]", "third")
 	b.api("DELETE", "user-database/users/ann", "", nil)
 	p.click("Save") // must not create the user again
@@ -234,7 +233,7 @@ func TestUsersNames(t *testing.T) {
 		p.click("Users with this role")
 		p.until("the user, as text", `{ all('tbody a')[0].click(); return !window.hacked && !document.querySelector('main img'); }`)
 		p.click("Delete user")
-		p.click("Delete")
+		p.confirm("user_deleted", "")
 		p.see("main", "No users.")
 		b.api("DELETE", "user-database/roles/"+segment, "", nil)
 	}
@@ -256,6 +255,7 @@ func TestUsersImportAndSearch(t *testing.T) {
 	p.importFile("export.jsonl", p.until("the export", `(await fetch(named('a', 'Download JSON Lines').href)).text()`))
 	p.see("main", "Replaced 120 users")
 	p.importFile("one.csv", "username,disabled\ndevice-007,true\n")
+	p.confirm("users_disabled", "1 user")
 	p.see("main", "Replaced 1 user,")
 	b.expectStored("users/device-007", "read_only", "true")
 	p.until("the CSV export", `(await (await fetch(named('a', 'Download CSV (users only)').href)).text()).includes('\ndevice-119,')`)
@@ -289,6 +289,7 @@ func TestUsersImportPasswordFile(t *testing.T) {
 	p.importFile("passwd", "ann:"+mosquittoHash+"\nbob:not hashed\n")
 	p.see("main", "nothing was imported: line 2")
 	p.importFile("passwd", "# from Mosquitto\r\nann:"+mosquittoHash+"\r\n<img src=x>:"+mosquittoHash+":read-only\r\n")
+	p.confirm("passwords_changed", "1 user")
 	p.see("main", "1 user, added: <img src=x>")
 	p.until("a merge", `field('Keep fields that the file omits').checked`)
 	b.expectStored("users/ann", "description", "stays")

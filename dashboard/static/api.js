@@ -1,6 +1,7 @@
 // The management API. All paths are relative, so that the dashboard works under any
 // proxy path.
 
+import { confirmEffects } from './effects.js';
 import { APIError, request } from './request.js';
 
 export { APIError, connection, errorFrom, request } from './request.js';
@@ -36,15 +37,19 @@ export const get = (path, query, signal) => request('GET', address(`api/v1/${pat
 export const getSubscriptions = (query, signal = undefined) => get('subscriptions', { ...query, sort: 'at' }, signal);
 
 /**
- * Sends a modifying request.
+ * Sends a modifying request. If the broker reports effects that need a confirmation, it asks the user, and throws Declined if they refuse.
  * @template {Exclude<API.Method, 'GET'>} M
  * @template {string} P
  * @param {M} method
  * @param {API.Path<M, P>} path relative to api/v1
- * @param {NoInfer<{query?: API.Query<M, P>, body?: API.Body<M, P> | undefined, signal?: AbortSignal, headers?: Record<string, string>}>} [options]
+ * @param {NoInfer<{query?: API.Query<M, P>, body?: API.Body<M, P> | undefined, signal?: AbortSignal, headers?: Record<string, string>, confirmed?: boolean}>} [options]
+ *   confirmed: the request is one of many that the user has confirmed together
  * @returns {Promise<API.Result<M, P>>}
  */
-export const send = (method, path, { query, ...rest } = {}) => request(method, address(`api/v1/${path}`, query), rest);
+export function send(method, path, { query, confirmed, ...rest } = {}) {
+  const once = (/** @type {Record<string, string>} */ headers) => request(method, address(`api/v1/${path}`, query), { ...rest, headers: { ...rest.headers, ...headers } });
+  return confirmed ? once({}) : confirmEffects(once);
+}
 
 /** @param {string} clientID */
 export const clientPath = (clientID) => /** @type {const} */ (`clients/${encodeURIComponent(clientID)}`);

@@ -1,7 +1,7 @@
 // The records of the audit log, as sentences.
 
 import { h } from './dom.js';
-import { localTimes, visible } from './format.js';
+import { cut, localTimes, visible } from './format.js';
 import { to } from './route.js';
 
 /** The operations whose ID is add, change, delete or the like, followed by one of these. @type {Record<string, string>} */
@@ -12,7 +12,7 @@ const nouns = {
 
 /** The other operations. {} is the name of the object, and {topic} a detail of the record. @type {Record<string, string>} */
 const phrases = {
-  disconnectClient: 'disconnect the client {client_id}', deleteClient: 'delete the session of {client_id}', deleteClients: 'delete the selected sessions',
+  disconnectClient: 'disconnect the client {client_id}', deleteClient: 'delete the session of {client_id}', deleteClients: 'delete the selected sessions', deleteListedClients: 'delete the selected sessions',
   forgetClient: 'remove the offline client {client_id}', retireClient: 'retire the device {client_id}', purgeClientQueue: 'purge the queue of {client_id}', purgeQueues: 'purge the queues for {filter}',
   subscribeClient: 'subscribe the client {client_id}', unsubscribeClient: 'unsubscribe the client {client_id}', addBan: 'add a ban', removeBan: 'remove a ban',
   publish: 'publish to {topic}', try: 'publish to {topic}', publishBulk: 'publish several messages', importRetained: 'import retained messages',
@@ -22,7 +22,7 @@ const phrases = {
   sendTestMessage: 'send a test message through the bridge {bridge}', resendRefused: 'resend the dead letters of {}', deleteRefused: 'delete the dead letters of {}',
   replayIntoConsumerGroup: 'replay messages into the consumer group {}', skipFailingMessage: 'skip a message of the consumer group {}',
   retireSite: 'retire the site {client_id}', dismissRuleAlarms: 'dismiss the alarms of the rule {}', testNotifications: 'send a test notification',
-  setUser: 'set the password of {}', setPassword: 'set the password of {}', putDatabaseSettings: 'change the defaults for users', importDatabase: 'import users', exportDatabase: 'export the users',
+  setUser: 'set the password of {}', setPassword: 'set the password of {}', putDatabaseSettings: 'change the defaults for users', importDatabase: 'import users', assignDatabaseRole: 'assign the role {name}', exportDatabase: 'export the users',
   convertToDatabase: 'convert the password file to the user database', issueCertificate: 'issue a certificate to {username}', revokeCertificates: 'revoke certificates of {username}',
   readmitCertificate: 'restore a revoked certificate', forgetLostCAs: 'accept the loss of earlier CAs',
   revokeEdgeCertificate: 'revoke the edge certificate {}', restoreEdgeCertificate: 'restore the edge certificate {}', transferCluster: 'move the cluster’s leadership',
@@ -51,6 +51,8 @@ function phraseOf(c) {
   if (method === 'PUBLISH') return `send the dynamic security command ${operation}${details['username'] ? ' for {username}' : ''}`;
   if (operation === 'deleteClient' && groupOf(c)) return 'purge the queue of the consumer group {group}';
   if (operation === 'resetStoredChanges' && status < 400 && details['changes'] === '[]') return 'find no stored changes to discard';
+  if (operation === 'assignDatabaseRole' && details['remove'] === 'true') return 'unassign the role {name}';
+  if (operation === 'changeTenant' && details['suspended']) return `${details['suspended'] === 'true' ? 'suspend' : 'resume'} the tenant {tenant}`;
   const [, verb, noun = ''] = /^(add|create|change|put|delete|remove|revoke|download|pause|resume|mute|unmute)(\w+)$/.exec(operation) ?? [];
   const regular = nouns[noun] && `${verb === 'put' ? verbsOfChanges[details['change'] ?? ''] ?? 'change' : verb} the ${nouns[noun]} {}`;
   return phrases[operation] ?? regular ?? 'send the request {request}';
@@ -83,9 +85,9 @@ export function describeChange(c) {
     : !noun ? '' : preposition ? ` the ${noun}` : ` ${/^[aeiou]/i.test(noun) && noun !== 'user' ? 'an' : 'a'} ${noun}`)).split(/\{(\w*)\}/);
   const subject = after !== undefined && values[key];
   const rank = (/** @type {string} */ name) => ['before', 'after'].indexOf(name.split(':')[0] ?? '');
-  const rest = Object.entries(details).filter(([name, value]) => !(name === 'change' ? verbsOfChanges[value] : name === (key || 'name') && value === subject));
+  const rest = Object.entries(details).filter(([name, value]) => !(name === 'change' ? verbsOfChanges[value] : name === (key || 'name') && value === subject) && !(name === 'quota' && value === '{}'));
   return [
     h('b', {}, visible(c.who)), ` ${before}`, subject && h('b', {}, shown(key, subject)), after, failed && h('span', { class: 'bad' }, ` (failed, ${c.status})`),
-    ...rest.sort(([a], [b]) => rank(a) - rank(b)).map(([name, value]) => h('small', { class: 'detail-line' }, `${visible(name)}: `, shown(name, name === 'client_id' ? value : localTimes(value.replace(/\s+/g, ' '))))),
+    ...rest.sort(([a], [b]) => rank(a) - rank(b)).map(([name, value]) => h('small', { class: 'detail-line' }, `${visible(name)}: `, shown(name, name === 'client_id' ? value : localTimes(name === 'usernames' ? cut(value, 200) : value.replace(/\s+/g, ' '))))),
   ];
 }

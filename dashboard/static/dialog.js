@@ -1,8 +1,8 @@
 // Dialogs and brief notifications.
 
 import { h, say } from './dom.js';
-import { capitalize, formError } from './format.js';
-import { APIError, connection } from './request.js';
+import { formError } from './format.js';
+import { connection } from './request.js';
 
 /**
  * Shows a form until it is canceled or saved, and resolves to whether it was saved. After an error, it shows the message
@@ -60,6 +60,13 @@ export function askAndSave(title, fields, save, action = 'Save', kind = 'main') 
  */
 export const ask = (title, text, action, kind = 'danger') => askAndSave(title, text, async () => {}, action, kind);
 
+/** Ends an action whose question the user has declined. */
+export class Declined extends Error {
+  constructor() {
+    super('Nothing was changed.');
+  }
+}
+
 const notices = h('div', { class: 'notices', role: 'status' });
 
 /**
@@ -75,7 +82,7 @@ export function notice(text, kind) {
 }
 
 /** Shows an error as a notification. @param {unknown} err */
-export const complain = (err) => notice(err instanceof Error ? err.message : String(err), 'bad');
+export const complain = (err) => notice(err instanceof Error ? err.message : String(err), err instanceof Declined ? undefined : 'bad');
 
 /**
  * Runs an action, shows its result or error, and resolves to whether it succeeded.
@@ -90,24 +97,6 @@ export async function attempt(f, showError = complain) {
   } catch (err) {
     showError(err);
     return false;
-  }
-}
-
-/**
- * Sends a change. If the broker refuses it because it would disconnect clients or lock them out, this says so, and repeats it once confirmed.
- * @template T
- * @param {(options: {query?: {disconnect: boolean}, headers?: Record<string, string>}) => Promise<T>} request
- */
-export async function confirmDisconnect(request) {
-  try {
-    return await request({ headers: { 'Linnet-Confirm': 'lockouts' } });
-  } catch (err) {
-    if (!(err instanceof APIError) || err.status !== 428) throw err;
-    let [title, action] = err.detail.includes('would delete') ? ['Delete entries?', 'Delete'] : ['Lock clients out?', 'Change anyway'];
-    if (err.detail.includes('would disconnect')) [title, action] = ['Disconnect clients?', 'Disconnect and continue'];
-    if (err.detail.includes('would turn authentication off')) [title, action] = ['Turn authentication off?', 'Turn off'];
-    if (!await ask(title, `${capitalize(err.detail)}.`, action)) throw new Error('Nothing was changed.', { cause: err });
-    return request({ query: { disconnect: true } });
   }
 }
 

@@ -20,7 +20,6 @@ import { to } from './route.js';
  * @property {'rules' | 'bridges' | 'histories' | 'consumers'} page the name of its page, and of its route under config/
  * @property {string} title of that page
  * @property {(name: string) => string} [selected] the URL of that page with an entry selected
- * @property {string} deletion what happens to the messages of a deleted entry
  */
 
 /**
@@ -82,7 +81,7 @@ function differ(a, b) {
  * @param {AbortSignal} options.signal
  * @param {() => void} options.changed is called after each edit
  * @param {import('./forms/fields.js').Layout} [options.layout] adds a form to the YAML
- * @param {() => Promise<string[]>} [options.concerns] more warnings to confirm before saving
+ * @param {() => Promise<string[]>} [options.concerns] warnings to confirm before saving
  */
 export function entryEditor({ list, file, written, example, signal, changed, layout, concerns }) {
   const noun = list.noun.toLowerCase();
@@ -111,10 +110,9 @@ export function entryEditor({ list, file, written, example, signal, changed, lay
     if (!signal.aborted) location.hash = (name && list.selected?.(name)) || to([list.page]);
   }
 
-  /** Asks before saving if the broker or the page warns about the effects. */
+  /** Asks before saving if the page has concerns. */
   async function confirmed() {
-    const { warnings = [] } = list.page === 'rules' ? {} : await send('POST', `config/${list.page}/test`, { body: { text: await current(), replaces: written?.name, validate_only: true } });
-    warnings.push(...await concerns?.() ?? []);
+    const warnings = await concerns?.() ?? [];
     return warnings.length === 0 || ask(`Save this ${noun}?`, warnings.map((w) => h('p', {}, w)), 'Save anyway');
   }
 
@@ -141,9 +139,6 @@ export function entryEditor({ list, file, written, example, signal, changed, lay
 
   /** @param {object} more */
   const save = async (more) => (await confirmed() ? change(written ? 'PATCH' : 'POST', more, base) : undefined);
-  const remove = async () => {
-    if (await ask(`Delete this ${noun}?`, `The ${noun} will be removed from the configuration, and ${list.deletion}.`, 'Delete')) await draft.submit(() => change('DELETE', {}, base));
-  };
   return {
     text: input.text,
     current,
@@ -172,7 +167,7 @@ export function entryEditor({ list, file, written, example, signal, changed, lay
           : h('p', { class: 'quiet' }, `Nothing changes until you save the ${noun}.`, written?.source && ` Source: ${written.source}.`),
         !!written?.restricted && h('p', { class: 'warn' }, `This ${noun} cannot be saved or tested here as it is: ${written.restricted}.`),
         draft.form(saveFirst, [above, input.element, below], [!file.read_only && buttons, h('button', { type: 'button', onclick: () => leave(written?.name) }, 'Discard'),
-          !file.read_only && written && h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete')]),
+          !file.read_only && written && h('button', { type: 'button', class: 'danger', onclick: () => draft.submit(() => change('DELETE', {}, base)) }, 'Delete')]),
         !!(file.read_only || written?.restricted) && h('div', { class: 'paste' }, h('h2', {}, 'YAML to paste'),
           h('p', { class: 'quiet' }, `${written ? 'Replace the entry in' : 'Add this entry to'} the ${list.key} list of the configuration file, and run linnet reload.`,
             !!written?.text.includes('***') && ' Keep your own values in place of ***.'), paste),

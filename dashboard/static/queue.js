@@ -1,10 +1,11 @@
-// The messages that a client has not acknowledged, and the form that purges them.
+// The messages that a client has not acknowledged, and the controls that withdraw them.
 
 import { APIError, clientPath, every, get, send } from './api.js';
-import { ask, attempt } from './dialog.js';
-import { h } from './dom.js';
+import { attempt } from './dialog.js';
+import { h, say } from './dom.js';
 import { ago, bytes, count, counted, duration, visible } from './format.js';
 import { brief } from './payload.js';
+import { selection } from './selection.js';
 import { Table, pager } from './table.js';
 
 /**
@@ -13,7 +14,20 @@ import { Table, pager } from './table.js';
  * @param {boolean} mayPurge
  */
 export function queueCard(id, signal, mayPurge) {
-  const table = messageTable();
+  const withdraw = h('button', {
+    type: 'button', class: 'danger', hidden: true, onclick: () => attempt(async () => {
+      const result = await send('POST', `${clientPath(id)}/purge`, { body: { ids: [...boxes.chosen], sent: true } });
+      boxes.clear();
+      await refresh();
+      return describePurge(result, true);
+    }),
+  });
+  /** @type {ReturnType<typeof selection<API.QueuedMessage>>} */
+  const boxes = selection((/** @type {API.QueuedMessage} */ m) => m.id, () => {
+    withdraw.hidden = boxes.chosen.size === 0;
+    say(withdraw, `Withdraw ${counted(boxes.chosen.size, 'message')}`);
+  }, (m) => `${m.topic} ${brief(m)}`);
+  const table = messageTable(mayPurge ? [boxes.column] : []);
   const pages = pager(() => attempt(refresh));
   /** @returns {Promise<void>} */
   async function refresh() {
@@ -21,6 +35,7 @@ export function queueCard(id, signal, mayPurge) {
     try {
       const page = await get(`${clientPath(id)}/queue`, { cursor, limit: 20 }, signal);
       table.update(page.messages.map((m, row) => ({ ...m, row })), cursor || page.next ? 'No messages on this page.' : 'No messages are queued.');
+      boxes.update();
       pages.update(page.next, '');
     } catch (err) {
       if (!(err instanceof APIError) || ![404, 422, 503].includes(err.status)) throw err;
@@ -29,13 +44,15 @@ export function queueCard(id, signal, mayPurge) {
   }
   every(5000, signal, refresh);
   return h('section', { class: 'card queue' },
-    h('div', { class: 'bar' }, h('h2', {}, 'Queued messages'), mayPurge && purgeForm(id, refresh)), table.element, pages.element);
+    h('div', { class: 'bar' }, h('h2', {}, 'Queued messages'), withdraw, mayPurge && purgeForm(id, refresh)), table.element, pages.element);
 }
 
-function messageTable() {
+/** @param {import('./table.js').Column<API.QueuedMessage>[]} first columns */
+function messageTable(first) {
   return new Table(/** @type {import('./table.js').Options<API.QueuedMessage & {row: number}>} */ ({
     label: 'Queued messages', key: (m) => String(m.row),
     columns: [
+      ...first,
       { title: 'Topic', text: (m) => m.topic, draw: (m) => h('span', { class: 'id' }, visible(m.topic)) },
       { title: 'Payload', text: (m) => (m.payload || m.payload_base64 ? brief(m) : bytes(m.payload_bytes)) },
       { title: 'QoS', kind: 'number', text: (m) => String(m.qos ?? 0) },
@@ -60,21 +77,14 @@ function purgeForm(id, refresh) {
   const input = h('input', { 'aria-label': 'Topics to purge', placeholder: 'All topics' });
   const withSent = h('input', { type: 'checkbox' });
   const everywhere = h('input', { type: 'checkbox', onchange: () => { input.required = everywhere.checked; } });
-  const purge = async () => {
-    const filter = input.value;
-    const kind = withSent.checked ? 'unacknowledged' : 'unsent';
-    const which = filter ? `its ${kind} messages for ${visible(filter)}` : `all of its ${kind} messages`;
-    const [title, who] = everywhere.checked ? ['Purge all queues?', 'Every client'] : ['Purge this queue?', visible(id)];
-    if (!await ask(title, `${who} will lose ${which}. This cannot be undone.`, 'Remove messages')) return;
-    await attempt(async () => {
-      const sent = withSent.checked;
-      const result = everywhere.checked
-        ? await send('POST', 'queues/purge', { body: { filter, sent } })
-        : await send('POST', `${clientPath(id)}/purge`, { body: filter ? { filter, sent } : { sent } });
-      await refresh();
-      return describePurge(result, sent);
-    });
-  };
+  const purge = () => attempt(async () => {
+    const [filter, sent] = [input.value, withSent.checked];
+    const result = everywhere.checked
+      ? await send('POST', 'queues/purge', { body: { filter, sent } })
+      : await send('POST', `${clientPath(id)}/purge`, { body: filter ? { filter, sent } : { sent } });
+    await refresh();
+    return describePurge(result, sent);
+  });
   return h('form', { class: 'inline', onsubmit: purge }, input,
     h('label', { class: 'check' }, withSent, 'Also sent messages'), h('label', { class: 'check' }, everywhere, 'From all clients'), h('button', { class: 'danger' }, 'Purge'));
 }

@@ -7,12 +7,13 @@ export class APIError extends Error {
    * @param {string} text
    * @param {API.ErrorDetail[]} errors of single parameters
    * @param {string[]} settings the paths of those that are not valid
+   * @param {API.Unconfirmed} [unconfirmed] the effects of a change that needs a confirmation
    */
-  constructor(status, text, errors = [], settings = []) {
+  constructor(status, text, errors = [], settings = [], unconfirmed = undefined) {
     super([text, ...errors.map((e) => `${e.location}: ${e.message}`)].join('; '));
     this.status = status;
-    this.detail = text;
     this.settings = settings;
+    this.unconfirmed = unconfirmed;
   }
 }
 
@@ -97,7 +98,7 @@ export async function errorFrom(response) {
   try {
     const problem = await response.json();
     const settings = response.headers.get('Linnet-Invalid-Setting')?.split(',').map((path) => decodeURIComponent(path.trim()));
-    return new APIError(response.status, problem.detail || problem.title, problem.errors ?? [], settings);
+    return new APIError(response.status, problem.detail || problem.title, problem.errors ?? [], settings, problem.confirmation ? problem : undefined);
   } catch {
     return new APIError(response.status, response.statusText || `status ${response.status}`);
   }

@@ -1,13 +1,13 @@
 // The dialog that retires a device.
 
 import { clientPath, get, send } from './api.js';
-import { ask } from './dialog.js';
+import { askAndSave } from './dialog.js';
 import { h } from './dom.js';
-import { capitalize, counted, visible } from './format.js';
+import { capitalize, visible } from './format.js';
 import { to } from './route.js';
 
 /**
- * Offers what belongs to a device, removes it, and returns the result message.
+ * Offers what belongs to a device, and removes it.
  * @param {string} id
  */
 export async function retire(id) {
@@ -24,29 +24,17 @@ export async function retire(id) {
   }
   update();
   const form = h('div', { class: 'stack' },
-    h('p', {}, 'It will be removed from the list', plan.session && `, and will lose its session with ${counted(plan.queued, 'queued message')}`, '. This cannot be undone.'),
     plan.username && h('label', {}, `User ${visible(plan.username)}`, user),
     (plan.warnings ?? []).map((text) => h('p', { class: 'warn' }, `${capitalize(visible(text))}.`)),
     certificates.map((box) => h('label', { class: 'check' }, box, `Revoke certificate ${box.value}`, box.value === plan.certificate_in_use && ' (in use)')),
     mayReturn, h('label', { class: 'check' }, ban, 'Ban its client ID'),
     h('label', {}, 'Retained messages to delete', retained, h('small', {}, 'A topic filter, such as pumps/7/#.')));
-  if (!await ask(`Retire ${visible(id)}?`, form, 'Retire device')) return '';
-  const filter = retained.value;
-  if (filter) await get('retained', { filter, limit: 1 }); // an invalid filter must fail before anything is deleted
-  const revoke = certificates.filter((box) => box.checked).map((box) => box.value);
-  if (ban.checked) await send('POST', 'bans', { body: { client_id: id, reason: 'retired' } }); // first, so that it cannot start a new session
-  await send('POST', path, { body: { username: plan.username ?? '', user: plan.user_actions[user.selectedIndex] ?? 'keep', revoke, lock_out_others: plan.shared } });
-  location.hash = to(['clients']);
-  return filter ? `Device retired, and ${counted(await deleteRetained(filter), 'retained message')} deleted.` : 'Device retired.';
-}
-
-/** @param {string} filter */
-async function deleteRetained(filter) {
-  let [deleted, cursor] = [0, ''];
-  do {
-    const done = await send('DELETE', 'retained', { query: { filter, cursor, limit: 1000 } });
-    deleted += done.deleted;
-    cursor = done.next ?? '';
-  } while (cursor);
-  return deleted;
+  await askAndSave(`Retire ${visible(id)}`, form, async () => {
+    const revoke = certificates.filter((box) => box.checked).map((box) => box.value);
+    await send('POST', path, {
+      body: { username: plan.username ?? '', user: plan.user_actions[user.selectedIndex] ?? 'keep', revoke, lock_out_others: plan.shared, retained: retained.value || undefined, ban: ban.checked },
+    });
+    location.hash = to(['clients']);
+    return 'Device retired.';
+  }, 'Retire device', 'danger');
 }

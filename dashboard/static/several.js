@@ -1,4 +1,4 @@
-// Selection of clients in a list, and bulk actions on them.
+// Bulk actions on the selected clients of a list.
 
 import { APIError, clientPath, get, send } from './api.js';
 import { askBan } from './ban.js';
@@ -6,6 +6,7 @@ import { ask, attempt } from './dialog.js';
 import { h, say } from './dom.js';
 import { count, counted, visible } from './format.js';
 import { isInternal } from './internal.js';
+import { selection } from './selection.js';
 import { tenancy } from './tenants/tenancy.js';
 
 const most = 10_000;
@@ -16,15 +17,12 @@ const atOnce = 3; // a browser has six connections to a host
  * @param {() => void} changed called after a bulk action
  */
 export function several(signal, changed) {
-  /** @type {Set<string>} */
-  const chosen = new Set();
-  /** @type {Map<string, HTMLInputElement>} of the rows that are shown */
-  const boxes = new Map();
+  const boxes = selection((/** @type {API.Client} */ c) => (isInternal(c) ? undefined : c.client_id), draw);
+  const { chosen } = boxes;
   /** @type {API.Query<'GET', 'clients'>} */
-  let selection = {};
+  let filter = {};
   let total = 0;
 
-  const page = h('input', { type: 'checkbox', 'aria-label': 'Select all on this page', onchange: () => choose([...boxes.keys()], page.checked) });
   const state = h('b', { role: 'status' });
   const all = h('button', { type: 'button', class: 'link', onclick: () => attempt(chooseAll) });
   const element = h('fieldset', { class: 'bar chosen', hidden: true, 'aria-label': 'Selected clients' }, state, all,
@@ -32,22 +30,9 @@ export function several(signal, changed) {
     h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete sessions'),
     h('button', { type: 'button', onclick: forget }, 'Forget'),
     !tenancy.own && h('button', { type: 'button', class: 'danger', onclick: ban }, 'Ban'),
-    h('button', { type: 'button', class: 'plain', onclick: () => choose([...chosen], false) }, 'Clear selection'));
-
-  /** @param {string[]} ids @param {boolean} yes */
-  function choose(ids, yes) {
-    for (const id of ids) {
-      if (yes) chosen.add(id);
-      else chosen.delete(id);
-    }
-    draw();
-  }
+    h('button', { type: 'button', class: 'plain', onclick: boxes.clear }, 'Clear selection'));
 
   function draw() {
-    for (const [id, box] of boxes) box.checked = chosen.has(id);
-    const here = [...boxes.values()].filter((box) => box.checked).length;
-    page.checked = here > 0 && here === boxes.size;
-    page.indeterminate = here > 0 && here < boxes.size;
     if (element.disabled) return; // the bar is showing progress
     element.hidden = chosen.size === 0;
     say(state, `${count(chosen.size)} selected`);
@@ -56,12 +41,12 @@ export function several(signal, changed) {
   }
 
   async function chooseAll() {
-    const asked = selection;
+    const asked = filter;
     let cursor = '';
     do {
       const found = await get('clients', { ...asked, recent: true, sort: 'client_id', cursor, limit: 1000 }, signal);
-      if (asked !== selection) return;
-      choose(found.clients.filter((c) => !isInternal(c)).map((c) => c.client_id), true);
+      if (asked !== filter) return;
+      boxes.choose(found.clients.filter((c) => !isInternal(c)).map((c) => c.client_id), true);
       cursor = found.next ?? '';
     } while (cursor && chosen.size < most);
     all.hidden = true;
@@ -75,9 +60,13 @@ export function several(signal, changed) {
     await each('disconnected', (id) => send('POST', `${clientPath(id)}/disconnect`, { body: {} }));
   }
 
-  async function remove() {
-    if (!await ask(`Delete the sessions of ${them()}?`, [among(), h('p', {}, 'The clients will be disconnected and will lose their subscriptions and queued messages. This cannot be undone.')], 'Delete')) return;
-    await each('deleted', (id) => send('DELETE', clientPath(id)));
+  function remove() {
+    return attempt(async () => {
+      const { deleted } = await send('POST', 'sessions/delete', { body: { client_ids: [...chosen] } });
+      boxes.clear();
+      changed();
+      return `${counted(deleted, 'session')} deleted.`;
+    });
   }
 
   async function forget() {
@@ -87,7 +76,7 @@ export function several(signal, changed) {
 
   async function ban() {
     let how = {};
-    if (await askBan(`Ban ${them()}?`, [among()], async (entered) => { how = entered; })) await each('banned', (id) => send('POST', 'bans', { body: { client_id: id, ...how } }));
+    if (await askBan(`Ban ${them()}?`, [among(), h('p', {}, 'Those that are connected will be disconnected.')], async (entered) => { how = entered; })) await each('banned', (id) => send('POST', 'bans', { body: { client_id: id, ...how }, confirmed: true }));
   }
 
   /**
@@ -124,42 +113,29 @@ export function several(signal, changed) {
       return text;
     });
     element.disabled = false;
-    draw();
+    boxes.update();
     changed();
   }
 
   return {
     element,
-    /** @type {import('./table.js').Column<API.Client>} */
-    column: {
-      title: page, kind: 'box', text: () => 'x',
-      draw: (c) => {
-        if (isInternal(c)) return null;
-        const id = c.client_id;
-        const box = h('input', { type: 'checkbox', 'aria-label': `Select ${visible(id)}`, onchange: () => choose([id], box.checked) });
-        boxes.set(id, box);
-        return box;
-      },
-    },
+    column: boxes.column,
     /**
      * Synchronizes the selection with the table.
-     * @param {API.Client[]} list the visible rows
      * @param {number} matching the total on all pages; 0: unknown
      */
-    update(list, matching) {
-      const shown = new Set(list.map((c) => c.client_id));
-      for (const id of boxes.keys()) if (!shown.has(id)) boxes.delete(id);
+    update(matching) {
       total = matching;
-      draw();
+      boxes.update();
     },
     /**
      * Clears the selection when the filter changes, so that actions never affect unlisted clients.
      * @param {API.Query<'GET', 'clients'>} next
      */
     select(next) {
-      selection = next;
+      filter = next;
       total = 0;
-      choose([...chosen], false);
+      boxes.clear();
     },
   };
 }

@@ -53,7 +53,8 @@ export class TimeField {
     if (text === this.exact.text || text === '') return text && this.exact.value;
     const seconds = parseDuration(text);
     if (Number.isNaN(seconds)) return parseTime(text);
-    return this.direction === 'past' && seconds > 0 ? `${seconds}s` : new Date(now() + 1000 * seconds).toJSON() ?? '';
+    if (this.direction === 'past' && seconds > 0) return /^\d+[smhd]$/.test(text) ? text : `${seconds}s`;
+    return new Date(now() + 1000 * seconds).toJSON() ?? '';
   }
 
   /** @param {string} value a timestamp, or text as the user would enter it */

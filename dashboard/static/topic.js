@@ -3,7 +3,7 @@
 
 import { every, follow, get, getSubscriptions, send } from './api.js';
 import { Chart, defaultField, offerFields } from './chart.js';
-import { ask, attempt } from './dialog.js';
+import { attempt } from './dialog.js';
 import { diffView } from './diff.js';
 import { h, put } from './dom.js';
 import { clientLink } from './facts.js';
@@ -160,14 +160,11 @@ export function watchTopic(filter, signal, may, field, onChoice) {
   }
 
   payload.element.hidden = true;
-  const clear = async () => {
-    if (!await ask('Delete the retained message?', `New subscribers of ${visible(filter)} will receive nothing until the next message is published. This cannot be undone.`, 'Delete')) return;
-    await attempt(async () => {
-      await send('DELETE', 'retained/message', { query: { topic: filter } });
-      remove.hidden = true;
-      return 'Deleted.';
-    });
-  };
+  const clear = () => attempt(async () => {
+    await send('DELETE', 'retained/message', { query: { topic: filter } });
+    remove.hidden = true;
+    return 'Deleted.';
+  });
   return h('div', { class: 'column' },
     h('section', { class: 'card' },
       h('h2', { class: 'id' }, visible(filter)), state, interruption, payload.element, properties, changes.element,
@@ -178,7 +175,7 @@ export function watchTopic(filter, signal, may, field, onChoice) {
         may('admin') && !tenancy.own && h('a', { class: 'button', href: to(['edit-history'], { filter }) }, 'Record history'),
         remove)),
     chart.element,
-    !many && filter.length <= longestInURL && keptOf(filter, signal, may('admin'), choose, onStored, field, onField),
+    filter.length <= longestInURL && keptOf(filter, signal, may('admin'), choose, onStored, field, onField),
     h('section', { class: 'card' }, h('h2', {}, 'Subscribers'), readers),
     h('section', { class: 'card' }, h('h2', {}, 'Messages (newest first)', h('small', {}, ` up to ${listed}`)), list),
     tracer({ topic: filter }, signal, may('admin')));

@@ -5,7 +5,7 @@ import { get } from './api.js';
 import { visible } from './format.js';
 
 /** @typedef {API.Received} Message */
-/** @typedef {{id: number, ok: boolean, reason_code: number, reason: string}} Answer */
+/** @typedef {{id: number, ok: boolean, reason_code: number, reason: string, delayed_until?: string}} Answer */
 
 export class Trial {
   /**

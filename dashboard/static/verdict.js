@@ -47,6 +47,7 @@ function link({ name, subject = '', client }) {
   if (name === 'certificate') return h('a', { href: to(['settings', 'listeners']) }, 'Show listeners');
   if (name === 'device_certificates' || name === 'devices_locked_out') return h('a', { href: to(['users', 'certificates']) }, 'Show devices');
   if (name === 'connections_fell') return h('a', { href: to(['history']) }, 'Show disconnects');
+  if (name === 'orphaned_queue') return null; // its bridge, rule or group has no page
   if (name.startsWith('rule_') || subject.startsWith('rule:')) return h('a', { href: to(['rules'], { rule: subject.replace(/^rule:/, '').split(':')[0] }) }, 'Show rule');
   if ((name.startsWith('bridge') || name === 'dead_letters' || name === 'empty_placeholder') && !subject.includes(':')) return h('a', { href: to(['bridges']) }, 'Show bridges');
   return null;

@@ -1,7 +1,7 @@
 // The form for the common settings, or for a top-level section such as limits.
 
 import { get, send } from '../api.js';
-import { confirmDisconnect, warn } from '../dialog.js';
+import { warn } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { Draft } from '../draft.js';
 import { merge } from '../merge.js';
@@ -115,7 +115,7 @@ export function settingsForm(key, focus, signal) {
     const [before, after] = [new Map(flattened(saved)), new Map(flattened(value))];
     const edited = [...before.keys(), ...after.keys()].filter((path) => before.get(path) !== after.get(path));
     const body = { settings: Object.fromEntries(edited.map((path) => [path, after.get(path) ?? settings.get(path)?.default ?? ''])) };
-    const done = edited.length > 0 && await confirmDisconnect((options) => send('PATCH', 'config/settings', { ...options, body }));
+    const done = edited.length > 0 && await send('PATCH', 'config/settings', { body });
     await reset();
     if (!done) return 'No settings changed.';
     done.warnings?.forEach(warn);

@@ -56,12 +56,13 @@ async function remove(account) {
     const owned = list.keys.filter((k) => k.account === account.name);
     const others = new Set(['admin', ...all.filter((a) => !a.tenant && a.name !== account.name).map((a) => a.name)]);
     const keysTo = h('select', {}, h('option', { value: '' }, 'Revoke them'), [...others].map((name) => h('option', { value: name }, `Hand them over to ${visible(name)}`)));
-    const text = h('div', { class: 'stack' }, h('p', {}, `${visible(account.name)} will be logged out.`),
-      owned.length > 0 && [h('p', {}, `The account owns these API keys: ${owned.map((k) => visible(k.name)).join(', ')}.`), h('label', {}, 'Its API keys', keysTo)]);
-    await askAndSave('Delete this account?', text, async () => {
+    const removeNow = async () => {
       await send('DELETE', path(account), { query: { keys_to: keysTo.value || undefined } });
       return 'Deleted.';
-    }, 'Delete', 'danger');
+    };
+    if (owned.length === 0) return removeNow();
+    await askAndSave(`Delete ${visible(account.name)}`, [h('p', {}, `The account owns these API keys: ${owned.map((k) => visible(k.name)).join(', ')}.`), h('label', {}, 'Its API keys', keysTo)], removeNow, 'Continue');
+    return undefined;
   });
 }
 

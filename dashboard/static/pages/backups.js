@@ -1,7 +1,7 @@
 // The Backups page.
 
 import { every, get, send } from '../api.js';
-import { ask, attempt } from '../dialog.js';
+import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { bytes, counted, date, visible } from '../format.js';
 import { to } from '../route.js';
@@ -52,14 +52,11 @@ export function backups({ root, signal }) {
     return archive ? `Archive saved to ${path}. It contains private keys, passwords and the admin secret, and omits logs and TLS session ticket keys.`
       : `Backup saved to ${path}. It omits the configuration and the files that it names.`;
   });
-  const remove = async (/** @type {API.BackupInfo} */ b) => {
-    if (!await ask(`Delete the backup ${visible(b.name)}?`, 'This cannot be undone.', 'Delete backup')) return;
-    await attempt(async () => {
-      await send('DELETE', pathOf(b));
-      refresh();
-      return 'Backup deleted.';
-    });
-  };
+  const remove = (/** @type {API.BackupInfo} */ b) => attempt(async () => {
+    await send('DELETE', pathOf(b));
+    refresh();
+    return 'Backup deleted.';
+  });
   const steps = h('div', { tabindex: '-1' });
   const showRestore = (/** @type {API.BackupInfo} */ b) => attempt(async () => {
     const [{ settings }, { clustered }] = await Promise.all([get('config/settings', {}, signal), get('cluster', {}, signal)]);

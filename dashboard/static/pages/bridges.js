@@ -15,6 +15,9 @@ import { sourcesCard } from './sources.js';
 /** @type {Record<string, string>} */
 export const kinds = { mqtt: 'MQTT broker', kafka: 'Kafka', rabbitmq: 'RabbitMQ', rocketmq: 'RocketMQ', http: 'HTTP', sql: 'SQL', file: 'Files' };
 
+/** The alarms about problems that no bridge's status shows. */
+const alarmNames = ['empty_placeholder', 'orphaned_queue'];
+
 /** @param {import('../main.js').View} view */
 export function bridges(view) {
   const { root, signal } = view;
@@ -31,12 +34,12 @@ export function bridges(view) {
   const refresh = every(2000, signal, async () => {
     const found = (await get('bridges', {}, signal)).bridges;
     /** @type {API.RefusedCount[]} */
-    const refused = (await get('refused', {}, signal)).bridges;
+    const refused = (await get('refused', {}, signal)).bridges.filter((c) => c.messages > 0 || c.discarded > 0);
     /** @type {API.Source[]} */
     const sources = (await get('sources', {}, signal)).sources;
-    const empty = (await get('alarms', { search: 'empty_placeholder' }, signal)).alarms.filter((a) => a.name === 'empty_placeholder' && !a.muted_until);
+    const alarms = (await Promise.all(alarmNames.map((search) => get('alarms', { search }, signal)))).flatMap((list, i) => list.alarms.filter((a) => a.name === alarmNames[i] && !a.muted_until));
     const status = summary(found, refused, sources);
-    put(state, empty.length > 0 ? [verdict([], empty), !status.matches('.good') && status] : status);
+    put(state, alarms.length > 0 ? [verdict([], alarms), !status.matches('.good') && status] : status);
     sourceList.update(sources);
     for (const [name, known] of cards) known.element.hidden = !found.some((b) => b.name === name);
     for (const bridge of found) {
@@ -138,10 +141,10 @@ function card({ may }, name, refresh) {
       list.element),
     /** @param {API.Bridge} b */
     update(b) {
-      const now = { at: performance.now(), forwarded: b.forwarded, received: b.received };
+      const now = { at: performance.now(), forwarded: b.total_forwarded ?? 0, received: b.received };
       const seconds = before ? (now.at - before.at) / 1000 : 0;
       /** @param {'forwarded' | 'received'} what */
-      const flow = (what) => `${count(b[what])}${before && seconds > 0 ? `, ${rate(Math.max(0, now[what] - before[what]) / seconds)}/s` : ''}`;
+      const flow = (what) => `${count(now[what])}${before && seconds > 0 ? `, ${rate(Math.max(0, now[what] - before[what]) / seconds)}/s` : ''}`;
       paused = b.paused;
       pause.textContent = paused ? 'Resume' : 'Pause';
       tryNow.hidden = working(b);
@@ -152,6 +155,8 @@ function card({ may }, name, refresh) {
         !!b.filters && ['Topics', lines(b.filters)],
         ['Status', h('span', { class: b.paused ? 'warn' : working(b) ? 'good' : 'bad' }, standing(b))],
         ['Queued', gauge('Queued', b.waiting, b.waiting_maximum < 2 ** 31 - 1 ? b.waiting_maximum : 0, count)],
+        b.paused && b.inflight > 0 && ['Still being sent', counted(b.inflight, 'message')],
+        !!b.deferred && ['Waiting for a retry', `${counted(b.deferred, 'message')} that the target has refused`],
         b.waiting_bytes > 0 && ['Queue size', gauge('Queue size', b.waiting_bytes, b.waiting_bytes_maximum, bytes)],
         !!b.backlog_rate && ['Catching up', progress(b)],
         b.waiting > 0 && !!b.oldest && ['Oldest message', ago(b.oldest)],

@@ -101,6 +101,7 @@ const noMessageLimit = 2 ** 31 - 1;
 /** @param {API.Client} c @returns {import('../facts.js').Fact[]} */
 function messageFacts(c) {
   return [
+    !c.connected && c.inflight > 0 && ['Undelivered', `${count(c.queued + c.inflight)}, queued or in flight`],
     ['Queued', gauge('Queued messages', c.queued, c.queued_maximum < noMessageLimit ? c.queued_maximum : 0, count)],
     c.queued > 0 && ['Queue size', c.queue_full ? `${bytes(c.queued_bytes)}; full, so the session ends after these messages`
       : gauge('Queue size', c.queued_bytes, c.queued_bytes_maximum, bytes)],
@@ -137,14 +138,10 @@ function disconnectButton(id) {
 
 /** @param {string} id @param {HTMLElement} disconnect */
 function buttons(id, disconnect) {
-  const remove = async () => {
-    const sure = await ask('Delete this session?', `${visible(id)} will be disconnected and will lose its subscriptions and queued messages. This cannot be undone.`, 'Delete session');
-    if (!sure) return;
-    await attempt(async () => {
-      await send('DELETE', clientPath(id));
-      return 'Session deleted.';
-    });
-  };
+  const remove = () => attempt(async () => {
+    await send('DELETE', clientPath(id));
+    return 'Session deleted.';
+  });
   const ban = () => askBan('Ban this client?', [h('p', {}, `${visible(id)} cannot connect until the ban ends. Bans are listed on the Bans page.`)], async (how) => {
     await send('POST', 'bans', { body: { client_id: id, ...how } });
     return 'Client banned.';

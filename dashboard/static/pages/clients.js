@@ -8,6 +8,7 @@ import { internalPrefix, internalSessions, isInternal } from '../internal.js';
 import { remember, to } from '../route.js';
 import { several } from '../several.js';
 import { pager, Table } from '../table.js';
+import { TimeField } from '../time.js';
 import { tenancy, withTenants } from '../tenants/tenancy.js';
 
 /** @typedef {API.Client & {rate?: number}} Client */
@@ -50,11 +51,18 @@ const columns = [
 export function clients({ root, query, signal, may }) {
   const shown = columns.filter((c) => !tenancy.own || c.sort !== 'rate');
   let sort = shown.some((c) => c.sort === query.get('sort')) ? String(query.get('sort')) : 'client_id';
-  const fields = selectors(query, signal, () => {
+  const select = () => {
     chosen.select(selection());
     changed();
+  };
+  const fields = selectors(query, signal, select);
+  const silent = new TimeField({ type: 'search', 'aria-label': 'Silent since', placeholder: 'Silent for', title: 'A duration such as 2h, or a local time', value: query.get('silent') ?? '' });
+  silent.input.addEventListener('input', select);
+  /** @returns {Record<string, string>} */
+  const selection = () => ({
+    ...Object.fromEntries(Object.entries(fields).map(([name, field]) => (field.value === withProblems && name === 'connected' ? ['problem', 'true'] : [name, field.value]))),
+    silent: silent.value || silent.input.value, // the broker explains what is invalid
   });
-  const selection = () => Object.fromEntries(Object.entries(fields).map(([name, field]) => (field.value === withProblems && name === 'connected' ? ['problem', 'true'] : [name, field.value])));
   const chosen = several(signal, () => refresh());
   chosen.select(selection());
   const table = new Table({
@@ -71,7 +79,7 @@ export function clients({ root, query, signal, may }) {
   const troubled = h('p', { class: 'warn problems', hidden: true });
   const internal = h('a', { href: to(['clients'], { search: internalPrefix }), hidden: true });
   put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Clients'), may('admin') && !tenancy.own && h('a', { class: 'button main', href: to(['connect']) }, 'Connect a device')),
-    h('div', { class: 'bar selectors' }, Object.values(fields), total, internal), troubled, elsewhere, table.element, pages.element, chosen.element);
+    h('div', { class: 'bar selectors' }, Object.values(fields), silent.input, total, internal), troubled, elsewhere, table.element, pages.element, chosen.element);
 
   function changed() {
     pages.reset();
@@ -105,8 +113,8 @@ export function clients({ root, query, signal, may }) {
       await showRefused(selected['search'] || selected['username'] || selected['address'] || '');
     } catch (err) {
       if (!(err instanceof APIError) || err.status !== 422) throw err;
-      table.update([], visible(err.message)); // a partially typed address
-      chosen.update([], 0);
+      table.update([], visible(err.message)); // a partially typed address or time
+      chosen.update(0);
       total.textContent = '';
     }
   });
@@ -141,7 +149,7 @@ export function clients({ root, query, signal, may }) {
       else if (known && rates.size < 100) c.rate = 0;
     }
     table.update(list, ...nobody(Object.values(selection()).some(Boolean)));
-    chosen.update(list, matching);
+    chosen.update(matching);
   }
 }
 

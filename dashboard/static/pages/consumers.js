@@ -2,26 +2,30 @@
 
 import { every, get, send } from '../api.js';
 import { Chart } from '../chart.js';
-import { ask, askAndSave, attempt } from '../dialog.js';
+import { askAndSave, attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { clientLink, drops, facts, gauge } from '../facts.js';
-import { bytes, count, counted, date, duration, rate, visible } from '../format.js';
+import { bytes, count, counted, duration, rate, visible } from '../format.js';
+import { brief } from '../payload.js';
 import { to } from '../route.js';
 import { Table } from '../table.js';
 import { TimeField } from '../time.js';
 import { refusedCard } from './refused.js';
 
+/** A login without the read scope gets no payload. @param {import('../decode.js').Payload} m */
+const payloadOf = (m) => (m.payload || m.payload_base64 ? `: ${visible(brief(m))}` : '');
+
 /** @param {API.ConsumerGroup} g */
 function problem(g) {
   if (g.dead_letter_error) return `Cannot dead-letter messages: ${g.dead_letter_error}.`;
   if (g.other_subscriptions) return `Clients subscribe to ${visible(g.other_subscriptions.join(', '))}, but this group is ${visible(g.subscription)}. Correct one of the filters.`;
-  if (g.most_failed) return `A message on ${visible(g.most_failed.topic)} has come back ${count(g.most_failed.attempts)} times. It is dead-lettered only while other messages succeed, or if you skip it.`;
+  if (g.most_failed) return `A message on ${visible(g.most_failed.topic)} has come back ${count(g.most_failed.attempts)} times${payloadOf(g.most_failed)}. It is dead-lettered only while other messages succeed, or if you skip it.`;
   if (g.denied > 0) return `No connected worker is allowed to receive ${counted(g.denied, 'message')}. Check the ACL.`;
   return g.workers.length === 0 ? `No worker is connected. Messages are kept until one subscribes to ${visible(g.subscription)} at QoS 1.` : '';
 }
 
 /**
- * Asks for a period, shows what the history has for it, and replays that. The inputs then hold what is left.
+ * Asks for a period, and replays it. The inputs then hold what is left.
  * @param {string} name
  * @param {TimeField} since
  * @param {TimeField} until
@@ -33,13 +37,11 @@ function replay(name, since, until) {
   ], async () => {
     const found = await send('POST', `consumers/${encodeURIComponent(name)}/replay/preview`, { query: { from: since.value, to: until.value } });
     if (!found.oldest) throw new Error('The history has no messages for this group in that period.');
-    const effect = `The oldest is from ${date(found.oldest)}, and they take ${bytes(found.bytes)}. Workers get them again, mixed with new messages.`;
-    if (!await ask(`Replay ${counted(found.messages, 'message')}?`, effect, 'Start replay', 'main')) throw new Error('Nothing was changed.');
     const done = await send('POST', `consumers/${encodeURIComponent(name)}/replay`, { query: { from: found.oldest, to: found.to } });
     [since.value, until.value] = done.next ? [done.next, done.to] : ['1h', ''];
     if (!done.next) return `${counted(done.messages, 'message')} replayed.`;
     throw new Error(`The replay stopped after ${counted(done.messages, 'message')}, because the queue is three quarters full. The form now has the rest of the period. Replay it once the workers have caught up.`);
-  }, 'Count messages');
+  }, 'Replay');
 }
 
 /**
@@ -47,7 +49,7 @@ function replay(name, since, until) {
  * @param {API.ConsumerGroup['most_failed']} m
  */
 async function skip(name, m) {
-  if (!m || !await ask('Skip this message?', `The message on ${visible(m.topic)} goes to the dead-letter queue, and later ones continue.`, 'Dead-letter it')) return '';
+  if (!m) return '';
   await send('POST', `consumers/${encodeURIComponent(name)}/skip`, { query: { id: m.id } });
   return 'The message is dead-lettered as soon as no worker has it.';
 }

@@ -1,7 +1,7 @@
 // The Delayed page: lists and deletes pending messages published to $delayed/.
 
 import { every, get, send } from '../api.js';
-import { ask, attempt } from '../dialog.js';
+import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { counted, date, visible } from '../format.js';
 import { oneLine } from '../payload.js';
@@ -48,14 +48,10 @@ export function delayed({ root, query, signal, may }) {
  * @returns {import('../table.js').Column<API.Delayed>[]}
  */
 function columns(admin, changed) {
-  const remove = async (/** @type {API.Delayed} */ m) => {
-    if (!await ask('Delete the delayed message?', `It will not be published to ${visible(m.topic)}. This cannot be undone.`, 'Delete')) return;
-    await attempt(async () => {
-      await send('DELETE', `delayed/${m.id}`);
-      return 'Deleted.';
-    });
-    changed();
-  };
+  const remove = (/** @type {API.Delayed} */ m) => attempt(async () => {
+    await send('DELETE', `delayed/${m.id}`);
+    return 'Deleted.';
+  }).then(changed);
   /** @type {import('../table.js').Column<API.Delayed>[]} */
   const list = [
     { title: 'Due', kind: 'word', text: (m) => date(m.due) },

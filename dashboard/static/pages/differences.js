@@ -1,7 +1,7 @@
 // The Settings page's comparison of the configuration in effect with the deployed files.
 
 import { request, send } from '../api.js';
-import { ask, attempt, notice } from '../dialog.js';
+import { attempt, notice } from '../dialog.js';
 import { h } from '../dom.js';
 import { visible } from '../format.js';
 import { restartNote } from '../forms/settings.js';
@@ -37,27 +37,17 @@ async function requireCurrent(seen) {
 export function differencesCard(changed) {
   /** @type {API.Drift | undefined} */
   let shown;
-  const reset = async () => {
-    const seen = shown; // the page keeps updating behind the dialog
-    const effect = 'Everything in this list will be replaced with what the files specify. This can disconnect clients, and restores the logins that the files contain. '
-      + 'A lower expiry or retention limit permanently deletes messages or sessions.';
-    if (!await ask('Reset to the deployed files?', effect, 'Discard all changes')) return;
-    await attempt(async () => {
-      await requireCurrent(seen);
-      const done = await send('POST', 'config/differences/reset');
-      for (const warning of done.warnings ?? []) notice(warning, 'bad');
-      return `Applied the deployed files.${restartNote(done.waiting_for_restart)}`;
-    });
-    changed();
-  };
-  const accept = async () => {
-    await attempt(async () => {
-      await requireCurrent(shown);
-      await send('POST', 'config/differences/accept');
-      return 'Accepted the values in the files.';
-    });
-    changed();
-  };
+  const reset = () => attempt(async () => {
+    await requireCurrent(shown);
+    const done = await send('POST', 'config/differences/reset');
+    for (const warning of done.warnings ?? []) notice(warning, 'bad');
+    return `Applied the deployed files.${restartNote(done.waiting_for_restart)}`;
+  }).then(changed);
+  const accept = () => attempt(async () => {
+    await requireCurrent(shown);
+    await send('POST', 'config/differences/accept');
+    return 'Accepted the values in the files.';
+  }).then(changed);
   const differences = differenceTable('Differences from the deployed files', 'In effect');
   const overridden = differenceTable('Run-time changes that the files override', 'Run-time change');
   const resetButton = h('button', { type: 'button', hidden: true, onclick: reset }, 'Reset to files');

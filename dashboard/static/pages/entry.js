@@ -11,11 +11,11 @@ import { kinds } from './bridges.js';
 /** @typedef {import('../editor.js').List & {page: 'bridges' | 'histories' | 'consumers'}} List */
 
 /** @type {List} */
-const bridges = { noun: 'Bridge', key: 'bridges', page: 'bridges', title: 'Bridges', deletion: 'its queued messages will stay in the store without being delivered' };
+const bridges = { noun: 'Bridge', key: 'bridges', page: 'bridges', title: 'Bridges' };
 /** @type {List} */
-const histories = { noun: 'History', key: 'history', page: 'histories', title: 'Message history', deletion: 'its messages will stay in the store, but cannot be read' };
+const histories = { noun: 'History', key: 'history', page: 'histories', title: 'Message history' };
 /** @type {List} */
-const consumers = { noun: 'Consumer group', key: 'consumers', page: 'consumers', title: 'Consumer groups', selected: (name) => to(['consumers', name]), deletion: 'its queued messages will stay in the store without being delivered' };
+const consumers = { noun: 'Consumer group', key: 'consumers', page: 'consumers', title: 'Consumer groups', selected: (name) => to(['consumers', name]) };
 
 /** @type {Record<string, string[]>} */
 const targets = {

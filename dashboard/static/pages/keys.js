@@ -1,7 +1,7 @@
 // The card for API keys.
 
 import { every, get, send } from '../api.js';
-import { ask, attempt } from '../dialog.js';
+import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { date, visible } from '../format.js';
 import { Table } from '../table.js';
@@ -9,14 +9,11 @@ import { withTenants } from '../tenants/tenancy.js';
 
 /** @param {import('../main.js').View} view */
 export function keys({ signal }) {
-  const revoke = async (/** @type {API.Key} */ k) => {
-    if (!await ask('Revoke this API key?', `Programs and browsers that use ${visible(k.name)} will lose access.`, 'Revoke')) return;
-    await attempt(async () => {
-      await send('DELETE', `keys/${encodeURIComponent(k.id)}`);
-      refresh();
-      return 'Revoked.';
-    });
-  };
+  const revoke = (/** @type {API.Key} */ k) => attempt(async () => {
+    await send('DELETE', `keys/${encodeURIComponent(k.id)}`);
+    refresh();
+    return 'Revoked.';
+  });
   const table = new Table(/** @type {import('../table.js').Options<API.Key>} */ ({
     label: 'API keys', key: (k) => k.id,
     columns: [

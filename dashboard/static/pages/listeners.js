@@ -1,7 +1,7 @@
 // The listeners: a list, and the dialog that adds or changes one.
 
 import { every, get, send } from '../api.js';
-import { ask, askAndSave, attempt, confirmDisconnect } from '../dialog.js';
+import { askAndSave, attempt } from '../dialog.js';
 import { h } from '../dom.js';
 import { count, cut, visible } from '../format.js';
 import { to } from '../route.js';
@@ -120,8 +120,8 @@ export async function editListener(old) {
     if (encrypted.includes(protocol.value)) tls.read(wanted);
     const [before, after] = [new Map(Object.entries(saved)), new Map(Object.entries(wanted))];
     const settings = Object.fromEntries([...before.keys(), ...after.keys()].filter((key) => before.get(key) !== after.get(key)).map((key) => [key, after.get(key) ?? '']));
-    const done = await confirmDisconnect((options) => (old ? send('PATCH', pathOf(old.id), { ...options, body: { settings: { protocol: protocol.value, ...settings } } })
-      : send('POST', 'config/listeners', { ...options, body: { id: name.value, settings } })));
+    const done = await (old ? send('PATCH', pathOf(old.id), { body: { settings: { protocol: protocol.value, ...settings } } })
+      : send('POST', 'config/listeners', { body: { id: name.value, settings } }));
     opensToAnonymous = ['loopback', 'everybody'].includes(settings['anonymous'] ?? '');
     return `Listener ${done.id} is open on ${done.address}.${done.hosts ? ` Its certificate is valid for ${done.hosts.map(visible).join(', ')}.` : ''}`;
   }
@@ -139,8 +139,7 @@ export async function editListener(old) {
 
 /** @param {API.ConfigListener} l */
 async function remove(l) {
-  if (!await ask(`Delete listener ${visible(l.id)}?`, `Clients will no longer be able to connect to ${l.address}.`, 'Delete')) return '';
-  await confirmDisconnect((options) => send('DELETE', pathOf(l.id), options));
+  await send('DELETE', pathOf(l.id));
   return 'Listener deleted.';
 }
 

@@ -1,7 +1,7 @@
 // Dead-letter queues: inspect, resend or delete the messages that targets rejected.
 
 import { get, send } from '../api.js';
-import { ask, attempt } from '../dialog.js';
+import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { facts } from '../facts.js';
 import { ago, bytes, count, counted, cut, date, visible } from '../format.js';
@@ -22,21 +22,14 @@ export function refusedCard({ may, signal }, name, refresh) {
   const title = `Dead-letter queue: ${name}`;
   const amount = h('p', { class: 'quiet' });
   const pages = pager(refresh);
-  let kept = 0;
 
   /** @param {API.Query<'DELETE', typeof path>} query */
   const resend = (query) => attempt(async () => {
     const { messages } = await send('POST', `${path}/resend`, { query }).finally(refresh);
     return `${counted(messages, 'message')} requeued.`;
   });
-  /**
-   * @param {API.Query<'DELETE', typeof path>} query
-   * @param {string} what
-   */
-  const remove = async (query, what) => {
-    if (!await ask(`Delete ${what}?`, `Deleted messages will never be delivered to the target of ${name}.`, 'Delete')) return;
-    await attempt(async () => `${counted((await send('DELETE', path, { query }).finally(refresh)).messages, 'message')} deleted.`);
-  };
+  /** @param {API.Query<'DELETE', typeof path>} query */
+  const remove = (query) => attempt(async () => `${counted((await send('DELETE', path, { query }).finally(refresh)).messages, 'message')} deleted.`);
 
   const detail = h('div');
   /** @param {API.Refused} r */
@@ -53,7 +46,7 @@ export function refusedCard({ may, signal }, name, refresh) {
     put(detail,
       h('div', { class: 'bar' }, h('h2', {}, `Message ${r.id}`), may('admin') && [
         h('button', { type: 'button', onclick: closing(() => resend({ id: r.id })) }, 'Resend'),
-        h('button', { type: 'button', onclick: closing(() => remove({ id: r.id }, `message ${r.id}`)) }, 'Delete')], close),
+        h('button', { type: 'button', onclick: closing(() => remove({ id: r.id })) }, 'Delete')], close),
       facts([['Topic', subject(r)], ['Client', visible(r.client_id)], ['Rejected', date(r.refused_at)], ['Reason', r.reason]]).element,
       whole.message && payload.element);
     close.focus();
@@ -72,15 +65,14 @@ export function refusedCard({ may, signal }, name, refresh) {
   });
   const resendAll = h('button', { type: 'button', onclick: () => resend({ all: true }) }, 'Resend all');
   const all = h('div', { class: 'actions' }, resendAll,
-    h('button', { type: 'button', onclick: () => remove({ all: true }, counted(kept, 'dead-lettered message')) }, 'Delete all'));
+    h('button', { type: 'button', onclick: () => remove({ all: true }) }, 'Delete all'));
   return {
     element: h('section', { class: 'card', 'aria-label': title },
       h('div', { class: 'bar' }, h('h2', {}, title), may('admin') && all), amount, detail, may('read') && [pages.element, table.element]),
     /** @param {API.RefusedCount} c */
     async update(c) {
-      kept = c.messages;
-      all.hidden = kept === 0;
-      amount.textContent = `${counted(kept, 'message')} stored, ${bytes(c.bytes)}.${c.discarded ? ` ${count(c.discarded)} with QoS 0 discarded because the queue was full.` : ''}`;
+      all.hidden = c.messages === 0;
+      amount.textContent = `${counted(c.messages, 'message')} stored, ${bytes(c.bytes)}.${c.discarded ? ` ${count(c.discarded)} with QoS 0 discarded because the queue was full.` : ''}`;
       resendAll.hidden = Boolean(c.removed);
       if (c.removed) amount.append(' This bridge or rule was removed. To resend the messages, add it again.');
       if (!may('read')) return;

@@ -1,7 +1,7 @@
 // The Retained page: lists and deletes retained messages.
 
 import { every, get, send } from '../api.js';
-import { ask, attempt, notice } from '../dialog.js';
+import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { ago, bytes, counted, date, visible } from '../format.js';
 import { oneLine, size } from '../payload.js';
@@ -27,7 +27,7 @@ async function find(query, signal) {
 export function retained({ root, query, signal, may }) {
   const filter = h('input', { type: 'search', 'aria-label': 'Search retained messages', placeholder: 'Name, value or filter', value: query.get('filter') ?? '', autocapitalize: 'none', spellcheck: 'false' });
   const wrong = h('p', { class: 'bad', role: 'alert' });
-  const all = h('button', { type: 'button', class: 'danger', onclick: () => attempt(clear) }, 'Delete all matching');
+  const all = h('button', { type: 'button', class: 'danger', onclick: () => attempt(clear).then(search) }, 'Delete all matching');
   const table = new Table({ label: 'Retained messages', key: (/** @type {API.Received} */ m) => m.topic, columns: columns(may('admin'), () => refresh()) });
   const pages = pager(() => refresh());
   put(root, h('h1', {}, 'Retained messages'),
@@ -57,31 +57,8 @@ export function retained({ root, query, signal, may }) {
   });
 
   async function clear() {
-    const chosen = filter.value || '#';
-    const found = await find({ filter: chosen, limit: 5 });
-    if (found.messages.length === 0) {
-      notice('There is nothing to delete.');
-      return;
-    }
-    const sure = await ask(`Delete the retained messages that match ${visible(chosen)}?`, [
-      h('p', {}, 'They include:'), h('ul', {}, found.messages.map((m) => h('li', { class: 'id' }, visible(m.topic)))),
-      h('p', {}, 'Subscribers will be notified of the deletion. This cannot be undone. To save the messages first, run ', h('code', {}, 'linnet retained export'), '.'),
-    ], 'Delete');
-    if (!sure) return;
-    let deleted = 0;
-    let cursor = '';
-    await attempt(async () => {
-      do {
-        const done = await send('DELETE', 'retained', { query: { filter: chosen, cursor, limit: 1000 } });
-        deleted += done.deleted;
-        cursor = done.next ?? '';
-        all.textContent = `Deleted ${deleted}…`;
-      } while (cursor && !signal.aborted);
-      return `${counted(deleted, 'retained message')} deleted.`;
-    });
-    all.textContent = 'Delete all matching';
-    pages.reset();
-    refresh();
+    const { deleted } = await send('DELETE', 'retained', { query: { filter: filter.value || '#' } });
+    return deleted ? `${counted(deleted, 'retained message')} deleted.` : 'There is nothing to delete.';
   }
 }
 
@@ -91,14 +68,10 @@ export function retained({ root, query, signal, may }) {
  * @returns {import('../table.js').Column<API.Received>[]}
  */
 function columns(admin, changed) {
-  const remove = async (/** @type {string} */ topic) => {
-    if (!await ask('Delete the retained message?', `${visible(topic)} will no longer have a retained message. This cannot be undone.`, 'Delete')) return;
-    await attempt(async () => {
-      await send('DELETE', 'retained/message', { query: { topic } });
-      return 'Deleted.';
-    });
-    changed();
-  };
+  const remove = (/** @type {string} */ topic) => attempt(async () => {
+    await send('DELETE', 'retained/message', { query: { topic } });
+    return 'Deleted.';
+  }).then(changed);
   /** @type {import('../table.js').Column<API.Received>[]} */
   const list = [
     { title: 'Topic', kind: 'word', text: (m) => m.topic, draw: (m) => h('a', { class: 'id', href: to(['topics'], { topic: m.topic }) }, visible(m.topic)) },

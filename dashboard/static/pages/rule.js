@@ -7,7 +7,7 @@ import { entryEditor, entryPage } from '../editor.js';
 import { to } from '../route.js';
 
 /** @type {import('../editor.js').List} */
-const list = { noun: 'Rule', key: 'rules', page: 'rules', title: 'Rules', selected: (name) => to(['rules'], { rule: name }), deletion: 'messages queued for its targets will not be delivered' };
+const list = { noun: 'Rule', key: 'rules', page: 'rules', title: 'Rules', selected: (name) => to(['rules'], { rule: name }) };
 
 /** @param {string} filter */
 const example = (filter) => `name: hot

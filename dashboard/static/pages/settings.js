@@ -1,7 +1,7 @@
 // The Settings page: forms for what can change at run time, stored changes, and all settings with their sources.
 
 import { every, get, send } from '../api.js';
-import { ask, attempt, confirmDisconnect } from '../dialog.js';
+import { attempt } from '../dialog.js';
 import { h, put, say } from '../dom.js';
 import { date, visible } from '../format.js';
 import { restartNote, settingsForm } from '../forms/settings.js';
@@ -35,15 +35,10 @@ export function settings({ root, rest, query, signal }) {
 
 /** @param {() => void} changed */
 function storedChanges(changed) {
-  const reset = async (/** @type {API.StoredChange} */ c) => {
-    const effect = /^(access\.|tenants\.|listeners\/)/.test(c.id) ? ' This changes who can connect.' : c.id.startsWith('history/') ? ' A lower retention limit permanently deletes messages.' : '';
-    if (!await ask(`Reset ${visible(c.id)}?`, `The stored change will be discarded, and the configuration file or the default will apply.${effect}`, 'Discard change')) return;
-    await attempt(async () => {
-      const done = await confirmDisconnect((options) => send('POST', 'config/changes/reset', { ...options, body: { ids: [c.id] } }));
-      return `Reset ${done.reset.map(visible).join(', ')}.${restartNote(done.waiting_for_restart)}`;
-    });
-    changed();
-  };
+  const reset = (/** @type {API.StoredChange} */ c) => attempt(async () => {
+    const done = await send('POST', 'config/changes/reset', { body: { ids: [c.id] } });
+    return `Reset ${done.reset.map(visible).join(', ')}.${restartNote(done.waiting_for_restart)}`;
+  }).then(changed);
   const state = (/** @type {API.StoredChange} */ c) => (c.error ? `not in effect: ${c.error}` : c.state === 'active' ? 'in effect' : 'overridden by a later edit of the file');
   const table = new Table(/** @type {import('../table.js').Options<API.StoredChange>} */ ({
     label: 'Stored changes', key: (c) => c.id,

@@ -1,13 +1,12 @@
 // The page of one tenant: its usage and quotas. For a login that is confined to the tenant, it is the overview.
 
 import { APIError, every, get, send } from '../api.js';
-import { ask, askAndSave, attempt } from '../dialog.js';
+import { askAndSave, attempt } from '../dialog.js';
 import { h, put, say } from '../dom.js';
 import { bytes, counted, date, visible } from '../format.js';
 import { to } from '../route.js';
 import { quotaFields, usageTable } from '../tenants/quotas.js';
 import { tenancy } from '../tenants/tenancy.js';
-import { verbatim } from '../users/fields.js';
 
 /** @typedef {import('../tenants/quotas.js').Tenant} Tenant */
 
@@ -82,7 +81,6 @@ async function editQuotas(name) {
 
 /** @param {string} name */
 async function suspend(name) {
-  if (!await ask('Suspend this tenant?', `The clients of ${name} will be disconnected. They and its logins will be refused until you resume it. No data is deleted.`, 'Suspend')) return;
   await send('PATCH', pathOf(name), { body: { suspended: true } });
 }
 
@@ -94,11 +92,6 @@ async function resume(name) {
 
 /** @param {string} name */
 async function remove(name) {
-  const typed = h('input', { required: true, ...verbatim });
-  typed.addEventListener('input', () => typed.setCustomValidity(typed.value === name ? '' : `Enter ${name}.`));
-  const fields = h('div', { class: 'stack' }, h('p', {}, `All sessions, messages, users and API keys of ${name} will be deleted. This cannot be undone.`),
-    h('label', {}, 'Enter the name to confirm', typed));
-  if (!await ask('Delete this tenant?', fields, 'Delete')) return undefined;
   await send('DELETE', pathOf(name));
   location.hash = to(['tenants']);
   return `Deleted tenant ${name}.`;

@@ -1,7 +1,7 @@
 // The Tenants page: all tenants with their usage, and the dialog that creates one.
 
-import { APIError, every, get, send } from '../api.js';
-import { ask, askAndSave } from '../dialog.js';
+import { every, get, send } from '../api.js';
+import { askAndSave } from '../dialog.js';
 import { h, put, say } from '../dom.js';
 import { count, counted } from '../format.js';
 import { remember, to } from '../route.js';
@@ -64,12 +64,6 @@ async function create(defaults) {
   const quotas = quotaFields({}, defaults);
   const fields = h('div', { class: 'stack' }, h('label', {}, 'Name', name, h('small', {}, 'The first level of the tenant’s topics. It cannot be changed later.')),
     h('details', {}, h('summary', {}, 'Quotas'), quotas.element));
-  const post = (/** @type {boolean} */ adopt) => send('POST', 'tenants', { body: { name: name.value, quota: quotas.changes(), adopt } });
-  const confirmAdoption = async (/** @type {unknown} */ err) => {
-    if (!(err instanceof APIError) || err.status !== 428) throw err;
-    const warning = `Topics under ${name.value}/ are in use. The tenant will be able to read and change their messages, and deleting it will delete them.`;
-    if (!await ask('Give existing topics to this tenant?', warning, 'Create anyway')) throw new Error('Nothing was changed.');
-    return post(true);
-  };
-  if (await askAndSave('Create tenant', fields, async () => { await post(false).catch(confirmAdoption); }, 'Create')) location.hash = to(['tenant', name.value]);
+  const save = async () => { await send('POST', 'tenants', { body: { name: name.value, quota: quotas.changes() } }); };
+  if (await askAndSave('Create tenant', fields, save, 'Create')) location.hash = to(['tenant', name.value]);
 }

@@ -3,13 +3,15 @@
 import { connection, getSubscriptions, reconnectDelay, send } from '../api.js';
 import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
-import { count, counted, now, timeOfDay, visible } from '../format.js';
+import { count, counted, date, now, timeOfDay, visible } from '../format.js';
 import { payloadFields } from '../forms/bytes.js';
 import { gapItem, gapText } from '../messages.js';
 import { oneLine, PayloadView } from '../payload.js';
 import { to, toClient } from '../route.js';
 import { Trial } from '../trial.js';
 import { tenancy } from '../tenants/tenancy.js';
+
+/** @typedef {(m: API.Received) => Promise<{delayed_until?: string}>} Publish */
 
 const remembered = 10;
 const shown = 100;
@@ -19,8 +21,8 @@ let history = [];
 connection.addEventListener('logged-out', () => { history = []; });
 
 /** @param {import('../main.js').View} view */
-export function tryOut({ root, query, signal, may }) {
-  const publishCard = (/** @type {(m: API.Received) => Promise<unknown>} */ publish) => (may('publish') ? publisher(query.get('topic') ?? '', publish, may('read'))
+export function tryOut({ root, query, signal, may, updateMenu }) {
+  const publishCard = (/** @type {Publish} */ publish) => (may('publish') ? publisher(query.get('topic') ?? '', publish, may('read'), updateMenu)
     : h('section', { class: 'card' }, h('h2', {}, 'Publish'), h('p', { class: 'quiet' }, 'Your login is read-only. Publishing requires the publish scope.')));
   if (tenancy.own) { // the test client's connection has access to all topics
     put(root, h('h1', {}, 'Test client'), may('read') && h('p', {}, 'To watch messages, open a topic or filter under ', h('a', { href: to(['topics'], { topic: '#' }) }, 'Topics'), '.'),
@@ -125,10 +127,11 @@ function subscriber(first, trial, received) {
 /**
  * A form with all message properties.
  * @param {string} first the initial topic
- * @param {(m: API.Received) => Promise<unknown>} publish
+ * @param {Publish} publish
  * @param {boolean} looks whether the login may see the matching subscriptions
+ * @param {() => void} onDelayed
  */
-function publisher(first, publish, looks) {
+function publisher(first, publish, looks, onDelayed) {
   const payload = payloadFields();
   const input = (/** @type {import('../dom.js').Attributes} */ attributes = {}) => h('input', { autocapitalize: 'none', spellcheck: 'false', ...attributes });
   const fields = {
@@ -178,10 +181,12 @@ function publisher(first, publish, looks) {
   const submit = () => attempt(async () => {
     put(outcome);
     const m = await message();
-    await publish(m);
+    const { delayed_until: due } = await publish(m);
     history = [m, ...history.filter((old) => JSON.stringify(old) !== JSON.stringify(m))].slice(0, remembered);
     showEarlier();
-    await showOutcome(m);
+    if (!due) return showOutcome(m);
+    onDelayed();
+    return put(outcome, h('p', {}, `Scheduled for ${date(due)}. `, looks && h('a', { href: to(['delayed']) }, 'Show delayed messages')));
   });
 
   /** @param {API.Received} m */

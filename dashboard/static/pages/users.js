@@ -47,11 +47,9 @@ export function users(view) {
   }, (err) => put(body, errorText(err))));
 }
 
-/** @param {boolean} database without a password file, the users route would list all of it */
-async function hasPasswordFile(database) {
-  if (!database) return get('users').then(() => true, () => false);
-  return Boolean(/** @type {Record<string, string>} */ ((await get('config')).config)['access.password_file']);
-}
+const hasPasswordFile = (/** @type {boolean} */ database) => (database // the users route also lists the database
+  ? get('config').then(({ config }) => Boolean(/** @type {Record<string, string>} */ (config)['access.password_file']))
+  : get('users', { limit: 1 }).then(() => true, () => false));
 
 /** Explains how to enable the database. @param {() => void} onEnabled */
 function setup(onEnabled) {

@@ -16,7 +16,7 @@ const verdicts = {
 /** @type {Record<string, string>} */
 const names = {
   publisher: 'Publisher', subscriber: 'Subscriber', session: 'Session', subscription: 'Subscription', shared: 'Shared subscription', connection: 'Connection', window: 'In-flight window',
-  queue: 'Queue', size: 'Size',
+  queue: 'Queue', size: 'Size', target: 'Target', consumer_group: 'Consumer group',
   login: 'Login', refused_login: 'Login', refused_subscription: 'Subscription', refused_publish: 'Refused publish', acl: 'ACL', lost: 'Dropped messages',
   publisher_state: 'Publisher', client_state: 'Client', lag: 'Lag', silence: 'Acknowledgments', alarm: 'Alarm', history: 'Message history', exclusive: 'Exclusive subscription',
 };

@@ -1,7 +1,7 @@
 // A user's certificates from the broker's CA: listing, issuing and revoking them.
 
 import { get, send } from '../api.js';
-import { ask, askAndSave, attempt } from '../dialog.js';
+import { askAndSave, attempt } from '../dialog.js';
 import { h } from '../dom.js';
 import { date, now, visible } from '../format.js';
 import { Table } from '../table.js';
@@ -44,9 +44,7 @@ export function issueCertificate(username) {
  * @param {() => void} changed is called after the user's record has changed
  */
 export function certificatesCard(username, changed) {
-  const revoke = async (/** @type {API.DeviceCertificate} */ { serial, last_used: used }) => {
-    const inUse = used ? 'The device last logged in with this certificate. ' : '';
-    if (!await ask('Revoke this certificate?', `${inUse}A device that uses it will be disconnected, and refused until you readmit it.`, 'Revoke')) return '';
+  const revoke = async (/** @type {API.DeviceCertificate} */ { serial }) => {
     await send('DELETE', 'certificates', { query: { username, serial } });
     changed();
     return 'Certificate revoked.';

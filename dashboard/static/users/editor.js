@@ -1,6 +1,5 @@
 // Loads, saves and deletes one entry of the user database, and handles concurrent changes.
 
-import { ask } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { Draft } from '../draft.js';
 import { visible } from '../format.js';
@@ -17,12 +16,6 @@ import { tenancy } from '../tenants/tenancy.js';
 /** @typedef {import('./database.js').Kind} Kind */
 /** @typedef {import('./database.js').Entry} Entry */
 /** @typedef {{base: Entry, value: Entry, password: string}} Input base is the version that the user began with */
-
-const consequences = {
-  user: 'will be disconnected, and its password and certificates will no longer work. Its sessions and their queued messages will be deleted.',
-  group: 'will be removed from all its members, who lose its roles.',
-  role: 'will be removed from all users and groups. Its allow and deny rules will no longer apply.',
-};
 
 /**
  * @param {Kind | 'settings'} kind
@@ -58,7 +51,7 @@ export function editor(kind, name, signal) {
     password.field.value = input.password;
     const form = draft.form(() => save(input), forms[kind](input.value, password.parts), [
       h('button', { class: 'main' }, 'Save'), h('button', { type: 'button', onclick: reset }, 'Discard changes'),
-      kind !== 'settings' && h('button', { type: 'button', class: 'danger', onclick: () => askDelete(kind, input.base) }, `Delete ${kind}`),
+      kind !== 'settings' && h('button', { type: 'button', class: 'danger', onclick: () => draft.submit(() => removeEntry(kind, input.base)) }, `Delete ${kind}`),
     ], 'chosen');
     form.addEventListener('input', () => {
       test.clear();
@@ -82,12 +75,6 @@ export function editor(kind, name, signal) {
     await replace(kind, { value: { ...value, ...input.password && { password: input.password } }, etag });
     await reset();
     return 'Saved.';
-  }
-
-  /** @param {Kind} named @param {Entry} seen */
-  async function askDelete(named, seen) {
-    const hint = named === 'user' && !tenancy.own ? ' To remove a device with its user, session and list entry, use Retire on its page under Clients.' : '';
-    if (await ask(`Delete this ${named}?`, `${visible(name)} ${consequences[named]}${hint}`, 'Delete')) await draft.submit(() => removeEntry(named, seen));
   }
 
   /**

@@ -16,7 +16,7 @@ export const linkTo = (kind, name) => h('a', { class: 'id', href: toEntry(kind, 
  * Asks for a role or group, and returns its name, or "" if the dialog is canceled.
  * @param {'role' | 'group'} kind
  */
-async function choose(kind) {
+export async function choose(kind) {
   const closed = new AbortController();
   const names = h('select', { required: true });
   const note = h('p', { class: 'quiet' });

@@ -1,14 +1,16 @@
 // The lists of users, groups and roles, with search and paging.
 
-import { ask, attempt, notice } from '../dialog.js';
-import { h } from '../dom.js';
-import { count, cut, date, now, visible } from '../format.js';
+import { send } from '../api.js';
+import { attempt, notice } from '../dialog.js';
+import { h, say } from '../dom.js';
+import { count, counted, cut, date, now, visible } from '../format.js';
 import { remember, to } from '../route.js';
+import { selection } from '../selection.js';
 import { pager, Table } from '../table.js';
 import { add } from './add.js';
 import { nameOf, read, replace, toEntry } from './database.js';
 import { verbatim } from './fields.js';
-import { linkTo } from './links.js';
+import { choose, linkTo } from './links.js';
 import { searcher, typingDelay } from './search.js';
 import { tenancy, withTenants } from '../tenants/tenancy.js';
 
@@ -38,11 +40,13 @@ export function list(kind, { query, signal }) {
   const mode = h('select', { 'aria-label': 'Search mode' }, h('option', { value: 'search' }, 'Contains'), h('option', { value: 'prefix', selected: query.has('prefix') }, 'Starts with'));
   const tenant = h('input', { placeholder: 'All', value: query.get('tenant'), ...verbatim });
   const filter = () => ({ [mode.value]: text.value, role, group, tenant: tenant.value });
-  const table = new Table({ label: `List of ${kind}s`, key: nameOf, columns: columns(kind, load) });
+  const bulk = kind === 'user' && !tenancy.own ? roleAssigner(load) : undefined;
+  const table = new Table({ label: `List of ${kind}s`, key: nameOf, columns: [...bulk ? [bulk.column] : [], ...columns(kind, load)] });
   const pages = pager(() => load());
   const { search, status } = searcher(kind, signal, ({ items, next }) => {
     table.update(items, text.value || tenant.value || role || group || pages.cursor ? `No matching ${kind}s.` : tenancy.own ? 'No users.' : empty[kind]);
     pages.update(next, '');
+    bulk?.update();
   });
   function load(delay = 0) {
     search({ ...filter(), cursor: pages.cursor }, delay);
@@ -64,8 +68,30 @@ export function list(kind, { query, signal }) {
     h('form', { class: 'bar', onsubmit: () => restart(), oninput: () => restart(typingDelay) },
       text, mode, kind === 'user' && withTenants(h('label', { class: 'check' }, 'Tenant', tenant)), h('button', { type: 'button', class: 'main', onclick: addOne }, `Add ${kind}`), status),
     (role || group) && h('p', {}, group ? ['Members of ', linkTo('group', group)] : ['Directly assigned the role ', linkTo('role', role)], '. ', h('a', { href: to(['users', `${kind}s`]) }, 'Show all')),
-    table.element, pages.element,
+    table.element, pages.element, bulk?.element,
   ];
+}
+
+/** The selection of users, and the bar that gives them a role or takes it away. @param {() => void} changed */
+function roleAssigner(changed) {
+  const state = h('b', { role: 'status' });
+  const boxes = selection(nameOf, () => {
+    element.hidden = boxes.chosen.size === 0;
+    say(state, `${count(boxes.chosen.size)} selected`);
+  });
+  const assign = (/** @type {boolean} */ remove) => attempt(async () => {
+    const role = await choose('role');
+    if (!role) return '';
+    const done = await send('POST', 'user-database/role-assignments', { body: { role, usernames: [...boxes.chosen], remove } });
+    boxes.clear();
+    changed();
+    return `Role ${visible(role)} ${remove ? 'removed from' : 'added to'} ${counted(done.changed, 'user')}.`;
+  });
+  /** @type {HTMLElement} */
+  const element = h('div', { class: 'bar chosen', role: 'group', 'aria-label': 'Selected users', hidden: true }, state,
+    h('button', { type: 'button', onclick: () => assign(false) }, 'Add role'), h('button', { type: 'button', onclick: () => assign(true) }, 'Remove role'),
+    h('button', { type: 'button', class: 'plain', onclick: boxes.clear }, 'Clear selection'));
+  return { ...boxes, element };
 }
 
 /**
@@ -94,15 +120,14 @@ function columns(kind, changed) {
     { title: 'Expires', kind: 'word wide', text: (u) => date(u.expires) || 'never' },
     {
       title: 'Actions', kind: 'number', text: verb,
-      draw: (u) => h('button', { type: 'button', class: 'plain', 'aria-label': `${verb(u)} ${nameOf(u)}`, onclick: () => setDisabled(nameOf(u), !u.disabled).then(changed) }, verb(u)),
+      draw: (u) => h('button', { type: 'button', class: 'plain', 'aria-label': `${verb(u)} ${nameOf(u)}`, onclick: () => setDisabled(nameOf(u), !u.disabled).then(() => changed()) }, verb(u)),
     },
   ];
 }
 
 /** @param {string} name @param {boolean} disabled */
-async function setDisabled(name, disabled) {
-  if (disabled && !await ask('Disable this user?', `${visible(name)} will be disconnected, and cannot log in until you enable the user again.`, 'Disable')) return;
-  await attempt(async () => {
+function setDisabled(name, disabled) {
+  return attempt(async () => {
     const { value, etag } = await read('user', name); // the row may be out of date
     await replace('user', { value: { ...value, disabled }, etag });
     return `${visible(name)} is ${disabled ? 'disabled' : 'enabled'}.`;

@@ -1,11 +1,13 @@
 // The users of the password file.
 
-import { APIError, every, get, send } from '../api.js';
-import { ask, askAndSave, attempt } from '../dialog.js';
+import { get, send } from '../api.js';
+import { askBan } from '../ban.js';
+import { askAndSave, attempt } from '../dialog.js';
 import { h } from '../dom.js';
 import { visible } from '../format.js';
-import { Table } from '../table.js';
+import { listing } from '../listing.js';
 import { newPassword } from './account.js';
+import { verbatim } from './fields.js';
 
 /** @param {import('../main.js').View} view */
 export function passwordFile({ signal }) {
@@ -13,23 +15,19 @@ export function passwordFile({ signal }) {
    * Changes a user, unless the user was modified after the row was drawn.
    * @param {'PUT' | 'DELETE'} method @param {API.User} user @param {'' | '/password'} below @param {API.SetPasswordInputBody} [body]
    */
-  const edit = (method, user, below, body) => send(method, `users/${encodeURIComponent(user.username)}${below}`, { body, headers: { 'If-Match': user.etag ?? '*' } }).finally(refresh);
-  const remove = async (/** @type {API.User} */ user) => {
-    if (!await ask('Delete this user?', `${visible(user.username)} will no longer be able to log in. Its sessions and their queued messages will be deleted.`, 'Delete')) return;
-    await attempt(async () => {
-      await edit('DELETE', user, '');
-      return 'Deleted.';
-    });
-  };
-  const ban = async (/** @type {API.User} */ user) => {
-    const text = `${visible(user.username)} is defined in ${visible(user.defined_in ?? '')}, so only an edit of that file deletes it. A ban disconnects the user and locks it out at once.`;
-    if (!await ask('Ban this user?', text, 'Ban')) return;
-    await attempt(async () => {
-      await send('POST', 'bans', { body: { username: user.username, reason: `defined in ${user.defined_in}` } });
-      return 'Banned.';
-    });
-  };
-  const table = new Table(/** @type {import('../table.js').Options<API.User>} */ ({
+  const edit = (method, user, below, body) => send(method, `users/${encodeURIComponent(user.username)}${below}`, { body, headers: { 'If-Match': user.etag ?? '*' } }).finally(() => list.refresh());
+  const remove = (/** @type {API.User} */ user) => attempt(async () => {
+    await edit('DELETE', user, '');
+    return 'Deleted.';
+  });
+  const ban = (/** @type {API.User} */ { username, defined_in: file }) => askBan('Ban this user?', [
+    h('p', {}, `${visible(username)} is defined in ${visible(file)}, so only an edit of that file deletes it. A ban locks it out at once.`),
+  ], async (how) => {
+    await send('POST', 'bans', { body: { username, ...how } });
+    return 'Banned.';
+  });
+  /** @type {ReturnType<typeof listing>} */
+  const list = listing(/** @type {import('../table.js').Options<API.User>} */ ({
     label: 'Users', key: (u) => u.username,
     columns: [
       { title: 'User', text: (u) => visible(u.username) }, { title: 'Password hash', kind: 'wide', text: (u) => u.hash },
@@ -44,7 +42,10 @@ export function passwordFile({ signal }) {
         ],
       },
     ],
-  }));
+  }), { noun: 'user', empty: 'The password file is empty.', signal }, async (query) => {
+    const found = await get('users', query, signal);
+    return { ...found, rows: found.users };
+  });
   const change = (/** @type {API.User} */ user) => {
     const password = newPassword();
     return askAndSave(`Change the password for ${visible(user.username)}`, password.parts, async () => {
@@ -53,31 +54,16 @@ export function passwordFile({ signal }) {
     });
   };
   const add = () => {
-    /** @type {HTMLInputElement} */
-    const name = h('input', {
-      required: true, autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false',
-      oninput: () => name.setCustomValidity(table.rows.has(name.value) ? 'This user already exists.' : ''),
-    });
+    const name = h('input', { required: true, ...verbatim });
     const password = newPassword();
     const readOnly = h('input', { type: 'checkbox' });
     const fields = h('div', { class: 'stack' }, h('label', {}, 'Username', name), password.parts, h('label', { class: 'check' }, readOnly, 'Read-only (cannot publish)'),
       h('p', { class: 'quiet' }, 'If the broker has an ACL, the user can access only the topics that it allows.'));
     return askAndSave('Add user', fields, async () => {
       await send('POST', 'users', { body: { username: name.value, password: password.field.value, read_only: readOnly.checked } });
-      refresh();
+      list.refresh();
       return `User ${visible(name.value)} added.`;
     }, 'Add');
   };
-  const button = h('button', { type: 'button', hidden: true, onclick: add }, 'Add user');
-  /** @type {() => void} */
-  const refresh = every(10_000, signal, async () => {
-    try {
-      table.update((await get('users', {}, signal)).users, 'The password file is empty.');
-      button.hidden = false;
-    } catch (err) {
-      if (!(err instanceof APIError) || err.status !== 501) throw err;
-      table.update([], 'The broker has no password file.');
-    }
-  });
-  return [h('div', { class: 'bar' }, h('h2', {}, 'Password file'), button), table.element];
+  return [h('div', { class: 'bar' }, h('h2', {}, 'Password file'), list.search, h('button', { type: 'button', onclick: add }, 'Add user')), ...list.parts];
 }

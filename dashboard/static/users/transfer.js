@@ -1,10 +1,11 @@
 // Import and export of the user database. The browser streams both, so the page never holds the file.
 
 import { connection, errorFrom } from '../api.js';
-import { ask, notice } from '../dialog.js';
+import { notice } from '../dialog.js';
 import { h, put } from '../dom.js';
+import { confirmEffects } from '../effects.js';
 import { counted, visible } from '../format.js';
-import { errorText } from './fields.js';
+import { errorText, verbatim } from './fields.js';
 import { withTenants } from '../tenants/tenancy.js';
 
 const passwd = 'text/x-passwd';
@@ -19,15 +20,15 @@ const summary = ({ users, groups, roles }) => `${counted(users, 'user')}, ${coun
 /**
  * Imports a file. It uses XMLHttpRequest because fetch does not report the progress of an upload.
  * @param {File} file
- * @param {string} format
- * @param {string} query
+ * @param {Record<string, string>} headers
+ * @param {URLSearchParams} query
  * @param {HTMLProgressElement} progress
  * @returns {Promise<API.DatabaseImportResult>}
  */
-async function upload(file, format, query, progress) {
+async function upload(file, headers, query, progress) {
   const request = new XMLHttpRequest();
   request.open('POST', `api/v1/user-database/import?${query}`);
-  request.setRequestHeader('Content-Type', format);
+  for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
   request.upload.onprogress = ({ loaded, total }) => {
     if (loaded < total) progress.value = loaded / total;
     else progress.removeAttribute('value'); // the broker is still working
@@ -39,7 +40,9 @@ async function upload(file, format, query, progress) {
   const { status, statusText, responseText } = request;
   if (status === 200) return JSON.parse(responseText);
   if (status === 401) connection.dispatchEvent(new Event('logged-out'));
-  const cause = status ? (await errorFrom(new Response(responseText, { status, statusText }))).message : 'the connection was lost, or the file could not be read';
+  const refusal = status ? await errorFrom(new Response(responseText, { status, statusText })) : undefined;
+  if (refusal?.unconfirmed) throw refusal;
+  const cause = refusal?.message ?? 'the connection was lost, or the file could not be read';
   throw new Error(status >= 400 && status < 500 ? `Import failed: ${cause}` : `The import was not confirmed: ${cause}. Either all of the file was imported, or none of it.`);
 }
 
@@ -56,18 +59,19 @@ export function transfer(signal) {
     fitMerge();
   });
   const merge = h('input', { type: 'checkbox', checked: true });
+  const role = h('input', { ...verbatim, placeholder: 'None' });
   const move = h('input', { type: 'checkbox' });
   const dryRun = h('input', { type: 'checkbox' });
   const result = h('div', { role: 'status' });
   async function start() {
     const file = input.files?.[0];
-    const effect = merge.checked ? 'updated with the fields in the file' : 'replaced, including their passwords and rules';
     const dry = dryRun.checked;
-    if (!file || !dry && !await ask(`Import ${visible(file.name)}?`, `Existing users, groups and roles with the same names will be ${effect}.`, 'Import')) return;
+    if (!file) return;
+    const query = new URLSearchParams({ merge: String(merge.checked), move_users: String(move.checked), dry_run: String(dry), ...role.value && { role: role.value } });
     const progress = h('progress', { 'aria-label': 'Import progress' });
     put(result, progress, ' Importing. Keep this browser tab open.');
     try {
-      const { created, replaced, changes = [], warnings = [] } = await upload(file, format.value, `merge=${merge.checked}&move_users=${move.checked}&dry_run=${dry}`, progress);
+      const { created, replaced, changes = [], warnings = [] } = await confirmEffects((headers) => upload(file, { ...headers, 'Content-Type': format.value }, query, progress));
       put(result, h('p', { class: 'good' }, dry ? `Nothing was changed. An import would create ${summary(created)}, and replace ${summary(replaced)}.`
         : `Created ${summary(created)}. Replaced ${summary(replaced)}.`),
       changes.map(({ change, users, examples }) => h('p', {}, `${counted(users, 'user')}, ${change}: ${visible(examples.join(', '))}${users > examples.length ? ', …' : ''}`)),
@@ -81,7 +85,7 @@ export function transfer(signal) {
   return [
     h('section', { class: 'card' }, h('h2', {}, 'Import'),
       h('p', { class: 'quiet' }, 'If any line is invalid, nothing is imported. See the manual for the ', h('a', { href: 'docs/users.html#import-and-export', target: 'linnet-manual' }, 'file formats'), '.'),
-      h('form', { class: 'form', onsubmit: start }, h('label', {}, 'File', input), h('label', {}, 'Format', format),
+      h('form', { class: 'form', onsubmit: start }, h('label', {}, 'File', input), h('label', {}, 'Format', format), h('label', {}, 'Role for all users in the file', role),
         h('label', { class: 'check' }, merge, 'Keep fields that the file omits'), withTenants(h('label', { class: 'check' }, move, 'Allow users to change tenants')),
         h('label', { class: 'check' }, dryRun, 'Dry run'), h('div', {}, h('button', { class: 'main' }, 'Import'))), result),
     h('section', { class: 'card' }, h('h2', {}, 'Export'),
