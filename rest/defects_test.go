@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 )
 
-// Mistakes of other brokers' APIs; docs/dev/defects.md lists them.
+// These tests rule out defects of other brokers' APIs.
 
 // Nothing of the API answers who does not log in, or with what everybody knows,
 // and no page of a browser may read it.

@@ -17,7 +17,7 @@ import (
 )
 
 // Each test of this file tries a known way around access rules, over a real
-// socket. docs/dev/attack-tests.md lists them.
+// socket.
 
 const denied = packets.ErrNotAuthorized
 

@@ -79,8 +79,7 @@ Every numbered normative statement of MQTT 5.0 and MQTT 3.1.1, and the rules of 
 that Linnet keeps them.
 The numbers are those of the OASIS standards. A statement of 3.1.1 that says the same as one of 5.0 is shown by the
 same tests, which run for both versions. MQTT 3.1 numbers nothing: its rules are those that its sections give a server,
-with numbers of ours. **OPEN** means: the server's duty, and no test carries the number yet. For some that were drawn at
-random the rule was taken out of the code and a test seen to fail: [conformance-mutations.md](conformance-mutations.md).
+with numbers of ours. **OPEN** means: the server's duty, and no test carries the number yet.
 
 `)
 	writeSummary(&b, results)

@@ -19,8 +19,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// The tests of *_defects_test.go each rule out a defect that brokers have had:
-// docs/dev/defects.md lists them. This file has those about sessions and flows.
+// The tests of *_defects_test.go each rule out a defect that brokers have had.
+// This file has those about sessions and flows.
 
 // persistent is a CONNECT whose session outlives the connection.
 func persistent(v packets.Version, clientID string) *packets.Connect {
