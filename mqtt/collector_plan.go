@@ -76,12 +76,7 @@ func (s *Server) postponedTo(o *CollectorOptions) *session {
 	if sess == nil && undecided { // it has not started yet, or its queue was deleted
 		sess = s.newInternalSession(clientID)
 	}
-	if sess == nil || undecided {
-		return sess
-	}
-	sess.mu.Lock()
-	defer sess.unlock()
-	if sess.queued() == 0 && sess.window.used == 0 {
+	if sess != nil && !undecided && sess.isDrained() {
 		return nil
 	}
 	return sess

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"sync"
 )
@@ -64,9 +65,7 @@ func (l *largeBacklogs) refresh() {
 	all := slices.Collect(maps.Keys(l.bySession))
 	l.mu.Unlock()
 	for _, s := range all {
-		s.mu.Lock()
-		l.update(s, s.heldBytes())
-		s.unlock()
+		s.sealIfHoldsMore(math.MaxInt64) // so never
 	}
 }
 
@@ -95,13 +94,7 @@ func (l *largeBacklogs) endLargerThan(s *session) bool {
 
 // end seals a session if it still holds more than least bytes.
 func (l *largeBacklogs) end(s *session, b *largeBacklog, least int64) {
-	s.mu.Lock()
-	defer s.unlock()
-	held := s.heldBytes()
-	if s.endsAtBudget() && held > least {
-		s.markSealed()
-	}
-	l.update(s, held)
+	s.sealIfHoldsMore(least)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b.ending = false

@@ -212,6 +212,24 @@ func (s *session) refuses(size int64, withinQuota bool) bool {
 	return true
 }
 
+// isDrained reports whether nothing is queued or in flight.
+func (s *session) isDrained() bool {
+	s.mu.Lock()
+	defer s.unlock()
+	return s.queued() == 0 && s.window.used == 0
+}
+
+// sealIfHoldsMore seals a clean session whose backlog exceeds some bytes, and updates its entry in largeBacklogs.
+func (s *session) sealIfHoldsMore(bytes int64) {
+	s.mu.Lock()
+	defer s.unlock()
+	held := s.heldBytes()
+	if s.endsAtBudget() && held > bytes {
+		s.markSealed()
+	}
+	s.server.memory.large.update(s, held)
+}
+
 // queued returns the number of queued messages. s.mu is held.
 func (s *session) queued() int {
 	if s.backlog != nil {
