@@ -13,7 +13,7 @@ func deleteConfirmed(all Refused, ctx context.Context, name string, ids []uint64
 	}
 	if len(ids) == 0 {
 		err = all.Each(name, 0, func(m *RefusedMessage) bool {
-			covered := questionOf(ctx).covers(int64(m.ID)) //nolint:gosec // a serial number
+			covered := questionOf(ctx).covers(int64(m.ID))
 			if covered {
 				ids = append(ids, m.ID)
 			}

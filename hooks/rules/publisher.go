@@ -45,8 +45,9 @@ type Publisher struct {
 	changed     sync.Cond
 	outstanding int            // the number of publishes without a result yet
 	refused     []*publication // temporarily rejected; the first is being retried
-	closed      bool           // nothing more is published
-	finished    bool           // done is not called any more
+	resend      resend
+	closed      bool // nothing more is published
+	finished    bool // done is not called any more
 }
 
 // NewPublisher returns a Publisher. An error is a *Mistake.
@@ -170,6 +171,7 @@ func (p *Publisher) Send(m *bridge.Message, done func(error)) {
 	}
 	x := &publication{packet: pk, topic: p.prefixes.ParseName(pk.Topic).Topic, receivedAt: receivedAt(m), since: time.Now(), done: done}
 	p.mu.Lock()
+	pk.Retain = pk.Retain && !p.resend.isOutdated(m, x.topic, p.options.Origin.Sources)
 	for len(p.refused) > 0 && !p.closed {
 		p.changed.Wait()
 	}

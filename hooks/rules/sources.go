@@ -35,6 +35,9 @@ type Sources struct {
 	IsBinary func(contentType string) bool
 	// Tenants, if not nil, keeps a Publisher from giving a deleted tenant's queued messages to the next tenant with its name.
 	Tenants *mqtt.Tenants
+	// RetainedAt returns when a topic's retained message was published, or zero. It keeps a Publisher from replacing that
+	// message with the result of an older dead letter.
+	RetainedAt func(topic string) time.Time
 	// MarksPublishers reports whether a Publisher adds a hash of the original publisher's ClientID to a message's route. A
 	// consumer group with mqtt.OrderByClient needs it, or else treats the rule as one publisher.
 	MarksPublishers func() bool

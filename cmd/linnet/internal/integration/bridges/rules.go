@@ -61,6 +61,10 @@ func NewRules(srv *mqtt.Server, decoder *payload.Decoder, log *slog.Logger) *Rul
 	set.server, set.list, set.create = srv, "rules", rules.NewHook
 	set.queues.server, set.queues.list, set.queues.create = srv, "rule queues", bridge.New
 	set.sources.Tenants, set.findings.tenants = srv.Tenants(), srv.Tenants()
+	set.sources.RetainedAt = func(topic string) time.Time {
+		m, _ := srv.RetainedMessage(topic)
+		return m.PublishedAt
+	}
 	return set
 }
 
