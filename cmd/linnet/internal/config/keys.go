@@ -60,7 +60,7 @@ func (c *Config) buildKeys() Keys {
 					"in data_dir. For applications, use API keys, which can have limited permissions: see linnet keys.",
 			},
 			{"oidc", Group(c.Admin.OIDC.keys()), "Single sign-on with OpenID Connect. See docs/guides/sso.md."},
-			{"trusted_headers", Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/reference/sso-reference.md."},
+			{"trusted_headers", Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/sso.md."},
 		}), "The management API."},
 		{"capabilities", with(changeable|editable, Group(c.Capabilities.keys())), "MQTT features and limits that the broker advertises to clients, named as in the MQTT specification."},
 		{"limits", with(changeable|committed|editable, Group(c.Limits.keys())), "Resource and rate limits that protect the broker."},

@@ -108,7 +108,7 @@ const (
 	priorityEffect    = "Queued messages are delivered in the order in which they arrived"
 	retainedEffect    = "capabilities.default_retained_expiry applies only to messages without a Message Expiry Interval"
 	subprotocolEffect = "Linnet's WebSocket subprotocols cannot be configured"
-	coapEffect        = "The QoS follows each request's type and its qos parameter: see coap-reference.md"
+	coapEffect        = "The QoS follows each request's type and its qos parameter: see docs/guides/coap.md"
 	jwksEffect        = "Linnet sends no custom headers to a JWKS endpoint"
 	partitionEffect   = "Linnet selects from all partitions, based on the record key"
 )
