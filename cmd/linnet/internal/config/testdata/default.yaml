@@ -863,8 +863,7 @@ admin:
     # Maximum duration of a dashboard login. Changes to a user's groups take effect at the next login.
     # Allowed: a duration from 1m to 7d, such as 10s, 5m or 1h30m, in whole seconds.
     session_lifetime: 8h
-  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See
-  # docs/guides/sso.md.
+  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/sso.md.
   trusted_headers:
     # Accept the user and groups that a proxy reports. The proxy must overwrite or remove both headers in
     # every request.
