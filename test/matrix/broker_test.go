@@ -133,7 +133,8 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 	} else if path == "" {
 		path = program.Linnet(t)
 	}
-	b.process = &crash.Process{Program: path, Dir: filepath.Join(b.dir, "data"), Args: []string{"--config", filepath.Join(b.dir, "linnet.yaml")}, Patience: timeout}
+	b.process = &crash.Process{Program: path, Dir: filepath.Join(b.dir, "data"), Patience: timeout}
+	b.process.Args = []string{"--config", filepath.Join(b.dir, "linnet.yaml"), "--wsport", "127.0.0.1:0"} // a Process turns that listener off
 	if ctl.onDelivery {
 		b.process.Env = []string{"MATRIX_ON_DELIVERY=1"}
 	}
