@@ -25,7 +25,7 @@ type Client struct {
 	ConnectedAt    *time.Time `json:"connected_at,omitempty"`
 	DisconnectedAt *time.Time `json:"disconnected_at,omitempty"`
 
-	LastMessageAt    *time.Time     `json:"last_message_at,omitempty" doc:"When the client last published. Omitted if that is not known, as for a client that was connected when the broker restarted."`
+	LastMessageAt    *time.Time     `json:"last_message_at,omitempty" doc:"When the client last published. Omitted if that is not known, as for a client that was connected and had published within about an hour when the broker restarted."`
 	DisconnectReason string         `json:"disconnect_reason,omitzero" doc:"Why an offline client's last connection closed. Omitted if the client sent DISCONNECT."`
 	Problem          *ClientProblem `json:"problem,omitempty" doc:"Why the client needs attention."`
 	Status           string         `json:"status,omitzero" example:"Timed out" doc:"The problem, or why the client is offline, in a few words for people. The wording may change."`

@@ -38,6 +38,7 @@ type device struct {
 	dirtyAt     int32    // position in deviceLog.dirty, from 1; 0 if it is not there
 	known       bool     // it has logged in twice, or has its username as its ID
 	stored      storedState
+	isSilent    bool // its record has lastMessage although it is connected
 }
 
 func (d *device) id() string {
@@ -99,6 +100,7 @@ type deviceLog struct {
 	origins            boundedmap.Map[uint64, originFailures] // by originKey
 	removedUsers       removedUsers
 	loadedAt           time.Time
+	silenceCheckedAt   time.Time
 }
 
 func newDeviceLog() *deviceLog {

@@ -3,6 +3,7 @@ package recorder
 import (
 	"container/list"
 	"errors"
+	"runtime"
 	"slices"
 	"time"
 
@@ -13,6 +14,10 @@ const (
 	devicePrefix = "device/"
 	// returnTime is how long the clients of the previous run have to return before their records are rewritten.
 	returnTime = 5 * time.Minute
+
+	// The last message of a connected client is stored once it is silentTime old, so that a restart does not hide a silent
+	// device, and a busy one costs no writes.
+	silentTime, silenceInterval = time.Hour, 10 * time.Minute
 )
 
 // storedState says what a device's record in the notebook is.
@@ -24,7 +29,8 @@ const (
 	storedConnected             // it stays valid if the client reconnects
 )
 
-// deviceRecord is the stored form of a device. That of a connected client has only what a reconnect does not change.
+// deviceRecord is the stored form of a device. That of a connected client has only what a reconnect does not change,
+// and the last message of a silent one.
 type deviceRecord struct {
 	ID          string     `json:"id"`
 	Username    string     `json:"username,omitzero"`
@@ -76,6 +82,7 @@ func (l *deviceLog) restoreLocked(r *deviceRecord) {
 	}
 	d.lastMessage, d.stored = max(d.lastMessage, r.LastMessage), storedOutdated
 	if r.Left.byRestart {
+		d.isSilent = r.LastMessage != 0
 		l.markDirtyLocked(d)
 		if d.known == r.Known && d.username() == r.Username {
 			d.stored = storedConnected
@@ -103,8 +110,34 @@ func (l *deviceLog) markCleanLocked(d *device) {
 	l.dirty, d.dirtyAt = slices.Delete(l.dirty, end, end+1), 0
 }
 
+// markSilentLocked marks the connected clients that have fallen silent, or have published again. It releases the lock briefly.
+func (l *deviceLog) markSilentLocked(now time.Time) {
+	n := 0
+	for _, d := range l.devices {
+		if d.client != nil && d.stored == storedConnected {
+			at := d.lastMessageAt()
+			isSilent := !at.IsZero() && now.Sub(at) >= silentTime
+			if before := d.lastMessage; isSilent || d.isSilent {
+				if d.recordLastMessage(); isSilent != d.isSilent || d.lastMessage != before {
+					d.isSilent, d.stored = isSilent, storedOutdated
+					l.markDirtyLocked(d)
+				}
+			}
+		}
+		if n++; n%scanBatch == 0 { // connecting clients wait for the lock
+			l.mu.Unlock()
+			runtime.Gosched()
+			l.mu.Lock()
+		}
+	}
+}
+
 func (l *deviceLog) unsaved() []mqtt.Note {
 	l.mu.Lock()
+	if now := time.Now(); now.Sub(l.silenceCheckedAt) >= silenceInterval {
+		l.silenceCheckedAt = now
+		l.markSilentLocked(now)
+	}
 	l.trimLocked(time.Now())
 	changed, deleted, notes := slices.Clone(l.dirty), l.deleted, l.removedUsers.unsaved()
 	l.deleted = map[string]struct{}{}
@@ -132,7 +165,9 @@ func (l *deviceLog) takeRecord(d *device) (r deviceRecord, ok bool) {
 	r = deviceRecord{ID: d.id(), Username: d.username(), Known: d.known}
 	switch {
 	case d.left == nil:
-		d.stored = storedConnected
+		if d.stored = storedConnected; d.isSilent {
+			r.LastMessage = d.lastMessage
+		}
 	case d.stored == storedConnected && l.mayReturnLocked(d):
 		l.markDirtyLocked(d)
 		return r, false

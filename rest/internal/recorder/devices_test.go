@@ -219,6 +219,28 @@ func TestMessagesAndReconnectsCauseNoWrite(t *testing.T) {
 	})
 }
 
+func TestSilenceOfAConnectedDeviceSurvivesRestarts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, began := newFleet(t), time.Now()
+		f.connect("hung", "hung").Publish("t", "x", 1, false)
+		recovered := f.connect("recovered", "recovered")
+		recovered.Publish("t", "x", 1, false)
+		f.save()
+		f.wait(silentTime)
+		f.save()
+		recovered.Publish("t", "x", 1, false)
+		f.wait(silenceInterval)
+		for range 2 {
+			f.reopen()
+			f.connect("hung", "hung")
+			if hung, other := f.r.LastMessageAt("hung"), f.r.LastMessageAt("recovered"); !hung.Equal(began) || !other.IsZero() {
+				t.Errorf("the last messages are from %v and %v, want %v and unknown", hung, other, began)
+			}
+		}
+	})
+}
+
 func TestDisconnectBeforeTheRecordsAreLoaded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
