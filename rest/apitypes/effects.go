@@ -72,6 +72,7 @@ const (
 	QueueStranded       EffectCode = "queue_stranded"
 	DeadLettersStranded EffectCode = "dead_letters_stranded"
 	HistoryStranded     EffectCode = "history_stranded"
+	HistoryNarrowed     EffectCode = "history_narrowed"
 	QueueDeadLettered   EffectCode = "queue_dead_lettered"
 	MessageSkipped      EffectCode = "message_skipped"
 
@@ -84,6 +85,8 @@ const (
 	PasswordsRemoved    EffectCode = "passwords_removed"
 	PasswordsChanged    EffectCode = "passwords_changed"
 	PermissionsLost     EffectCode = "permissions_lost"
+	PermissionsNarrowed EffectCode = "permissions_narrowed"
+	LoginsRestricted    EffectCode = "logins_restricted"
 	CertificatesRevoked EffectCode = "certificates_revoked"
 	KeysRevoked         EffectCode = "keys_revoked"
 
@@ -141,6 +144,7 @@ var effectTypes = map[EffectCode]effectType{
 	QueueStranded:       {kind: KindStrand, noun: "queued message", text: "Leaves {n} of {name} undelivered in the store, until you undo this change.", live: true},
 	DeadLettersStranded: {kind: KindStrand, noun: "dead-lettered message", text: "Leaves {n} of {name} in the store, and prevents resending until you undo this change.", live: true},
 	HistoryStranded:     {kind: KindStrand, noun: "message", text: "Leaves {n} of {name} unreadable in the store, until a history has that name again.", live: true},
+	HistoryNarrowed:     {kind: KindStrand, noun: "message", text: "Makes what the new filters of {name} do not match unreadable, out of {n}, until you undo this change.", live: true},
 	QueueDeadLettered:   {kind: KindStrand, noun: "queued message", text: "Dead-letters what the new filter of {name} does not match, out of {n}.", live: true},
 	MessageSkipped:      {kind: KindStrand, noun: "attempt", text: "Dead-letters the message on {name}, after {n}.", live: true},
 
@@ -153,6 +157,8 @@ var effectTypes = map[EffectCode]effectType{
 	PasswordsRemoved:    {kind: KindLockout, noun: "user", text: "Removes the password of {n}."},
 	PasswordsChanged:    {kind: KindLockout, noun: "user", text: "Changes the password of {n}."},
 	PermissionsLost:     {kind: KindLockout, noun: "user", text: "Stops applying its rules to {n}."},
+	PermissionsNarrowed: {kind: KindLockout, noun: "user", text: "Takes permissions from {n}. Queued messages that their clients may no longer receive are dropped."},
+	LoginsRestricted:    {kind: KindLockout, noun: "user", text: "Restricts the login of {n}. Clients that do not comply are disconnected and refused."},
 	CertificatesRevoked: {kind: KindLockout, noun: "certificate", text: "Revokes {n} of {name}."},
 	KeysRevoked:         {kind: KindLockout, noun: "API key", text: "Revokes {n}: {text}."},
 

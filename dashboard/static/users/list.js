@@ -52,6 +52,7 @@ export function list(kind, { query, signal }) {
     search({ ...filter(), cursor: pages.cursor }, delay);
   }
   function restart(delay = 0) {
+    bulk?.clear(); // or a change would also apply to users that are no longer listed
     pages.reset();
     pages.update('', '');
     remember(filter());

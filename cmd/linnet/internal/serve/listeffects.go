@@ -65,6 +65,9 @@ func (m storedMessages) effects(ctx context.Context, current, next *config.Confi
 	}
 	histories := current.MessageHistories()
 	for _, h := range next.MessageHistories() {
+		if slices.ContainsFunc(histories, func(old mqtt.MessageHistory) bool { return old.Name == h.Name && hasFewerTopics(h, old) }) {
+			effects = append(effects, apitypes.HistoryNarrowed.Counting(m.recorded(h.Name), h.Name))
+		}
 		if slices.ContainsFunc(histories, func(old mqtt.MessageHistory) bool { return old.Name == h.Name && !hasLowerLimit(h, old) }) {
 			continue
 		}
@@ -79,6 +82,22 @@ func (m storedMessages) effects(ctx context.Context, current, next *config.Confi
 
 func entryName(list config.List, name string) string { return string(list) + "/" + name }
 
+func hasFewerTopics(h, old mqtt.MessageHistory) bool {
+	return slices.ContainsFunc(old.Filters, func(lost string) bool {
+		return !slices.ContainsFunc(h.Filters, func(filter string) bool { return topics.Covers(filter, lost) })
+	})
+}
+
+// recorded returns the number of messages in a running history.
+func (m storedMessages) recorded(name string) int64 {
+	for _, h := range m.server.MessageHistories() {
+		if h.Name == name {
+			return h.Messages
+		}
+	}
+	return 0
+}
+
 func hasLowerLimit(h, old mqtt.MessageHistory) bool {
 	return isLower(h.MaximumAge, old.MaximumAge) || isLower(h.SizeLimit(), old.SizeLimit()) || isLower(h.MaximumMessages, old.MaximumMessages)
 }
@@ -87,12 +106,7 @@ func hasLowerLimit(h, old mqtt.MessageHistory) bool {
 func (m storedMessages) stranded(list config.List, name string) []apitypes.Effect {
 	subject := entryName(list, name)
 	if list == config.HistoryList {
-		for _, h := range m.server.MessageHistories() {
-			if h.Name == name {
-				return []apitypes.Effect{apitypes.HistoryStranded.Counting(h.Messages, subject)}
-			}
-		}
-		return nil
+		return []apitypes.Effect{apitypes.HistoryStranded.Counting(m.recorded(name), subject)}
 	}
 	var deadLetters int64
 	for _, q := range m.deadLetters() {

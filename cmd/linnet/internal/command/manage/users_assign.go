@@ -22,5 +22,5 @@ func newAssignRole(std cli.Streams) *cobra.Command {
 			return std.Print(plural(done.Changed, "user") + " changed\n")
 		}))
 	cmd.Flags().BoolVar(&remove, "remove", false, "take the role away instead")
-	return cmd
+	return asking(cmd)
 }

@@ -192,10 +192,8 @@ func (c objectCommands) set() *cobra.Command {
 			}
 			return c.editAndPrint(ctx, api, args[0], f.json, f.apply)
 		})
-	if f.define(cmd, c.kind, false); c.kind == userdb.KindUser {
-		asking(cmd)
-	}
-	return cmd
+	f.define(cmd, c.kind, false)
+	return asking(cmd)
 }
 
 func (c objectCommands) editAndPrint(ctx context.Context, api *apiClient, name string, asJSON bool, change func(*databaseObject) error) error {

@@ -50,7 +50,7 @@ func (c objectCommands) addRule() *cobra.Command {
 	cmd.Flags().IntVar(&position, "position", 0, "the `number` that the rule gets; 1 is evaluated first")
 	cmd.Flags().StringVar(&client, "client", "", "apply the rule only to the client with this `ID`")
 	cmd.Flags().BoolVar(&literal, "literal", false, "match only a topic or filter with exactly this text")
-	return cmd
+	return asking(cmd)
 }
 
 func allowsEverything(r userdb.Rule) bool {
@@ -84,7 +84,7 @@ func (o *databaseObject) insertRule(rule userdb.Rule, position int) error {
 
 func (c objectCommands) removeRule() *cobra.Command {
 	f := &apiFlags{}
-	return c.command("remove-rule NAME NUMBER", "Remove an ACL rule from a KIND", "Remove the rule that has this number in linnet KINDs show.", f,
+	return asking(c.command("remove-rule NAME NUMBER", "Remove an ACL rule from a KIND", "Remove the rule that has this number in linnet KINDs show.", f,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			return c.editAndPrint(ctx, api, args[0], f.json, func(o *databaseObject) error {
 				n, err := strconv.Atoi(args[1])
@@ -94,7 +94,7 @@ func (c objectCommands) removeRule() *cobra.Command {
 				o.Rules = slices.Delete(o.Rules, n-1, n)
 				return nil
 			})
-		})
+		}))
 }
 
 const databaseSettingsPath = userDatabasePath + "settings"

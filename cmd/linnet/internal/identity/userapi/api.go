@@ -51,7 +51,7 @@ func (a API) Register(host rest.Host) {
 	huma.Register(r.API, r.operation("getDatabaseSettings", http.MethodGet, "/settings", "Get the settings"), r.getSettings)
 	huma.Register(r.API, r.Asking(r.operation("putDatabaseSettings", http.MethodPut, "/settings", "Replace the settings")), r.putSettings)
 	huma.Register(r.API, r.operation("testDatabaseAccess", http.MethodPost, "/test", "Test a request, optionally with unsaved changes"), r.test)
-	huma.Register(r.API, r.operation("assignDatabaseRole", http.MethodPost, "/role-assignments", "Give a role to several users, or take it from them"), r.assignRole)
+	huma.Register(r.API, r.Asking(r.operation("assignDatabaseRole", http.MethodPost, "/role-assignments", "Give a role to several users, or take it from them")), r.assignRole)
 	r.registerImport()
 	r.registerExport()
 	r.registerComqtt()

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
+	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -47,7 +48,10 @@ func (r *routes) assignRole(ctx context.Context, in *struct{ Body roleAssignment
 				return err
 			}
 		}
-		return nil
+		if !a.Remove {
+			return nil
+		}
+		return rest.Confirm(ctx, apitypes.PermissionsNarrowed.Counting(int64(out.Body.Changed), ""))
 	})
 	if err != nil {
 		return nil, err

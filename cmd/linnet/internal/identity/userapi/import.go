@@ -116,17 +116,18 @@ func (r *routes) importAll(ctx context.Context, in *importInput) (*struct{ Body 
 
 // importer reads one file into a transaction.
 type importer struct {
-	tx          *userdb.Tx
-	merge       bool
-	dryRun      bool
-	moveUsers   bool
-	loginMethod userdb.LoginMethod // replaces that of every user, unless it is ""
-	roles       []string           // are added to every user
-	usernames   nameList
-	summary     userdb.ImportSummary
-	unpermitted int // the number of added users without permissions of their own
-	canceled    func() error
-	objects     atomic.Int64
+	tx                   *userdb.Tx
+	merge                bool
+	dryRun               bool
+	moveUsers            bool
+	loginMethod          userdb.LoginMethod // replaces that of every user, unless it is ""
+	roles                []string           // are added to every user
+	usernames            nameList
+	summary              userdb.ImportSummary
+	unpermitted          int   // the number of added users without permissions of their own
+	restricted, narrowed int64 // the users for whom restrictsLogin and losesPermissions hold
+	canceled             func() error
+	objects              atomic.Int64
 }
 
 // read accepts UTF-8, and UTF-16 with a byte order mark.

@@ -35,6 +35,12 @@ func (im *importer) summarize(u *userdb.User) error {
 	} else {
 		im.count("replaced", u)
 	}
+	if restrictsLogin(old, u) {
+		im.restricted++
+	}
+	if losesPermissions(old, u) {
+		im.narrowed++
+	}
 	for _, change := range userChanges(old, u) {
 		im.count(change, u)
 	}

@@ -206,11 +206,7 @@ func (c *collection[T, V]) register(r *routes) {
 				return tx.Create(c.merge(o, nil))
 			})
 		})
-	put := r.operation("put"+id, http.MethodPut, one, "Add or replace a "+kind)
-	if c.kind == userdb.KindUser {
-		put = r.Asking(put)
-	}
-	registerNamed(r.API, put,
+	registerNamed(r.API, r.Asking(r.operation("put"+id, http.MethodPut, one, "Add or replace a "+kind)),
 		func(ctx context.Context, in *putInput[V]) (*apitypes.Warnings, error) { return c.put(ctx, r, in) })
 	registerNamed(r.API, r.Asking(r.operation("delete"+id, http.MethodDelete, one, "Delete a "+kind)),
 		func(ctx context.Context, in *deleteInput) (*apitypes.Warnings, error) {
@@ -294,11 +290,10 @@ func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) 
 		next := c.merge(o, previous)
 		if previous == nil {
 			r.Audit(ctx, slog.String("change", "added"))
+		} else if err := r.confirmChange(ctx, c.kind, in.Name, previous, next); err != nil {
+			return err
 		} else if old, ok := any(previous).(*userdb.User); ok {
 			u, _ := next.(*userdb.User) // it has the type of previous
-			if err := r.confirmUserChange(ctx, old, u); err != nil {
-				return err
-			}
 			r.Audit(ctx, slog.String("change", strings.Join(userChanges(old, u), ", ")))
 		}
 		return tx.Put(next)
