@@ -13,8 +13,8 @@ const bridgeQueuePrefix = mqtt.CollectorPrefix + "bridge:"
 
 // targetState is what the diagnosis knows of the target of a bridge, or of all targets of a rule.
 type targetState struct {
-	connected, paused, refusing bool
-	lastError, command          string
+	connected, degraded, paused, refusing bool
+	lastError, missingTable, command      string
 }
 
 // targetStates returns the states by the client ID of their queues. bridges and rules may be nil.
@@ -22,12 +22,12 @@ func targetStates(bridges Bridges, rules Rules) map[string]targetState {
 	all := map[string]targetState{}
 	if bridges != nil {
 		for _, b := range bridges.List() {
-			all[bridgeQueuePrefix+b.Name] = targetState{b.Connected, b.Paused, b.Refusing, b.LastError, "linnet bridges"}
+			all[bridgeQueuePrefix+b.Name] = targetState{b.Connected, b.Degraded, b.Paused, b.Refusing, b.LastError, "", "linnet bridges"}
 		}
 	}
 	if rules != nil {
 		for _, r := range rules.List() {
-			all[bridgeQueuePrefix+"rule:"+r.Name] = targetState{r.Connected, r.Paused, r.Refusing, r.LastError, "linnet rules"}
+			all[bridgeQueuePrefix+"rule:"+r.Name] = targetState{r.Connected, r.Degraded, r.Paused, r.Refusing, r.LastError, r.MissingTable, "linnet rules"}
 		}
 	}
 	return all
@@ -45,10 +45,16 @@ func (d *diagnosis) checkTarget() {
 		d.uncertain = true
 		d.addWarning("target", "this session is the queue of a bridge, rule or webhook whose target was not checked; run linnet bridges to see its state")
 		return
+	case t.missingTable != "":
+		problem = "gets nothing until the lookup table " + t.missingTable + " has loaded"
 	case t.paused:
 		problem = "is paused"
 	case t.refusing:
 		problem = "refuses every message"
+	case t.degraded:
+		d.uncertain = true
+		d.addWarning("target", "this session is a queue, and its target is connected, but does not accept some messages, which wait; run %s for details", t.command)
+		return
 	case !t.connected && t.lastError != "":
 		problem = "is unreachable, or does not accept the login or the messages"
 	case !t.connected:

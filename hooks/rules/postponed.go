@@ -38,6 +38,9 @@ func (w *instance) missingTable() (first string) {
 	return first
 }
 
+// Input returns the queue of the messages that wait for a lookup table, for its status. It is nil if the rule has not needed one.
+func (h *Hook) Input() *bridge.Bridge { return h.input.Load() }
+
 func (h *Hook) inputName() string { return NamePrefix + h.name + InputSuffix }
 
 // startInput adds the input queue if w lacks a table, or if messages may be left from an earlier run. It is called before w

@@ -49,6 +49,10 @@ type Rule struct {
 	Paused         bool             `json:"paused,omitempty" doc:"Whether delivery to a target is paused, for example because its bridge is paused."`
 	Refusing       bool             `json:"refusing,omitempty" doc:"Whether a target is rejecting every message. last_error contains its response."`
 
+	Degraded     bool        `json:"degraded,omitempty" doc:"Whether connected is false only because some messages do not get through, as for a refused destination."`
+	MissingTable string      `json:"missing_table,omitempty" doc:"A lookup table that has not loaded yet. The rule's messages are queued until it has."`
+	Queues       []RuleQueue `json:"queues,omitempty" doc:"The rule's queues that have messages or dead letters."`
+
 	// Looped has the topics on which the rule has recently stopped a loop. Only the diagnosis of a topic shows them.
 	Looped []LoopedTopic `json:"-"`
 
@@ -153,4 +157,12 @@ type RuleMistake struct {
 type RuleTrialResult struct {
 	Mistakes []RuleMistake `json:"mistakes" nullable:"false"`
 	Outcomes []RuleOutcome `json:"outcomes" nullable:"false" doc:"The outcomes, grouped by rule: one per message, and one for each window or held() duration that ends between or after the messages. Empty if the rules have errors."`
+}
+
+// RuleQueue is one of the queues of a rule.
+type RuleQueue struct {
+	Name    string `json:"name" doc:"The name of its dead-letter queue. Its client ID is linnet:bridge: followed by this name."`
+	Bridge  string `json:"bridge,omitempty" doc:"The bridge to whose target it sends, if it serves only one."`
+	Waiting int    `json:"waiting" doc:"The number of queued messages."`
+	Refused int    `json:"refused" doc:"The number of dead letters."`
 }

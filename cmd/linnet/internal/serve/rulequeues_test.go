@@ -80,6 +80,7 @@ func TestSeparateQueues(t *testing.T) {
 		s.reload()
 		s.wait(siteStep)
 		expectDown(3)
+		s.call("GET /rules", "", `"queues":[{"name":"rule:r:b","bridge":"b","waiting":3,"refused":0}]`)
 		up.Store(true)
 		s.wait(2 * time.Minute)
 		s.call("GET /why?topic=plant/0&client_id=linnet:bridge:rule:r", "", `"verdict":"delivered"`)

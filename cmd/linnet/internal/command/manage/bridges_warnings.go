@@ -3,6 +3,7 @@ package manage
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -30,6 +31,26 @@ func (c *apiClient) warnAboutQueues(ctx context.Context, queue string) {
 			c.warnings = append(c.warnings, fmt.Sprintf("the old queue stays in the store with %s; delivery resumes if you use the old name again. To discard the queue, run: linnet sessions delete %s",
 				plural(n, "message"), s.ClientID))
 		}
+	}
+}
+
+// nameRelatedQueues names the other queues that have messages of the same bridge or rule as queue, which a command on that
+// queue does not cover.
+func (c *apiClient) nameRelatedQueues(ctx context.Context, stderr io.Writer, queue string) {
+	rules, _ := c.rules(ctx) // a tenant may not list them
+	for i := range rules {
+		for _, q := range rules[i].Queues {
+			if q.Name != queue && (queue == "rule:"+rules[i].Name || queue == q.Bridge) {
+				_, _ = fmt.Fprintf(stderr, "not included: %s, with %d queued and %d dead-lettered; its client ID is linnet:bridge:%[1]s\n", q.Name, q.Waiting, q.Refused)
+			}
+		}
+	}
+}
+
+// nameRelatedSessions is nameRelatedQueues for a client ID.
+func (c *apiClient) nameRelatedSessions(ctx context.Context, stderr io.Writer, clientID string) {
+	if queue, ok := strings.CutPrefix(clientID, "linnet:bridge:"); ok {
+		c.nameRelatedQueues(ctx, stderr, queue)
 	}
 }
 

@@ -44,6 +44,7 @@ func (m *queuedEntry) cells() []string {
 }
 
 const internalQueueHelp = "\nFor the queue of a bridge, CLIENT is linnet:bridge:NAME, and for a rule linnet:bridge:rule:NAME.\n" +
+	"A rule with several targets also has linnet:bridge:rule:NAME:BRIDGE for each bridge.\n" +
 	"The messages of an MQTT bridge with priority: high are in linnet:bridge:NAME~high."
 
 func newSessionQueue(std cli.Streams) *cobra.Command {
@@ -57,6 +58,7 @@ func newSessionQueue(std cli.Streams) *cobra.Command {
 				columns = append([]string{"ID"}, columns...)
 				cells = func(m *queuedEntry) []string { return append([]string{m.ID}, m.cells()...) }
 			}
+			defer api.nameRelatedSessions(ctx, std.Err, args[0])
 			t := newTable(std.Out, f.json, columns...).ifEmpty(std.Err, "no messages are queued")
 			return printPages(ctx, api, std, pages{clientPath(args[0]) + "/queue", "messages", url.Values{}, limit}, t, cells)
 		})
@@ -86,6 +88,7 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 				return cli.Usagef("--all requires --topic with a filter")
 			case !all:
 				path = clientPath(args[0]) + "/purge"
+				defer api.nameRelatedSessions(ctx, std.Err, args[0])
 			}
 			var result apitypes.PurgeResult
 			err := api.call(ctx, http.MethodPost, path, nil, request, printedOrDecoded(std.Out, f.json, &result))

@@ -30,6 +30,7 @@ func newRefused(std cli.Streams) *cobra.Command {
 				return countRefused(ctx, api, newTable(std.Out, f.json, "NAME", "MESSAGES", "SIZE", "WAITING", "DISCARDED").ifEmpty(std.Err, "no dead-lettered messages"))
 			}
 			t := newTable(std.Out, f.json, "ID", "AGO", "CLIENT", "TOPIC", "BYTES", "PAYLOAD", "REASON").ifEmpty(std.Err, "no dead-lettered messages")
+			defer api.nameRelatedQueues(ctx, std.Err, args[0])
 			query := url.Values{"preview": {strconv.FormatBool(!f.json)}, "deferred": {strconv.FormatBool(waiting || !f.json)}}
 			return printPages(ctx, api, std, pages{bridgePath(args[0], "refused"), "messages", query, limit}, t, refusedCells)
 		})

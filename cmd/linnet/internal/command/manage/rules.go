@@ -37,7 +37,8 @@ func newListRules(std cli.Streams, use, short string) *cobra.Command {
 		"number of keys it holds state for, the number of messages that hit one of its\n"+
 		"limits, and the first error. Below the table are any target problems, dropped\n"+
 		"messages by reason, and each kind of error and the last message that caused it.\n\n"+
-		`Use "linnet bridges refused rule:NAME" to list a rule's dead-lettered messages.`, f, 0, 0,
+		`Use "linnet bridges refused rule:NAME" to list a rule's dead-lettered messages.`+"\n"+
+		"With several targets, each bridge has its own, rule:NAME:BRIDGE.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			list, err := api.rules(ctx)
 			if err != nil {
@@ -63,6 +64,9 @@ func showFailures(out io.Writer, list []apitypes.Rule) error {
 	var text strings.Builder
 	for i := range list {
 		r := &list[i]
+		if r.MissingTable != "" {
+			fmt.Fprintf(&text, "\n%s: waits for lookup table %s; the log has the error\n", r.Name, r.MissingTable)
+		}
 		if r.Paused {
 			fmt.Fprintf(&text, "\n%s: sends to a paused bridge (%d queued); see \"linnet bridges\"\n", r.Name, r.Waiting)
 		}

@@ -51,8 +51,8 @@ func (set *Set) ruleQueues() map[string][]*bridge.Bridge {
 		return all
 	}
 	for _, r := range set.rules.running() {
-		if to := r.config.To; !r.config.SeparateQueues && len(to) > 0 {
-			all[to[0].Bridge] = append(all[to[0].Bridge], r.hook.Bridge)
+		if to := onlyBridge(&r.config); to != "" {
+			all[to] = append(all[to], r.hook.Bridge)
 		}
 	}
 	for _, q := range set.rules.queues.running() {
@@ -75,7 +75,7 @@ func (set *Set) status(b *bridge.Bridge, ruleQueues map[string][]*bridge.Bridge)
 		if sum.Oldest.IsZero() || (!s.Oldest.IsZero() && s.Oldest.Before(sum.Oldest)) {
 			sum.Oldest = s.Oldest
 		}
-		if isDown := !s.Connected && s.LastError != ""; isDown && sum.Connected {
+		if isDown := !s.Connected && s.LastError != ""; isDown && (sum.Connected || !s.Degraded) {
 			sum.Connected, sum.Degraded, sum.Since = false, s.Degraded, s.Since
 		}
 		if sum.Refusing = sum.Refusing || s.Refusing; s.LastErrorAt.After(sum.LastErrorAt) {

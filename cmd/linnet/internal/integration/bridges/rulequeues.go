@@ -122,7 +122,8 @@ func (rs *Rules) status(r *namedHook[config.Rule, *rules.Hook]) bridge.Status {
 			sum.LastError, sum.LastErrorAt = s.Name+": "+s.LastError, s.LastErrorAt
 		}
 		stored, _ := rs.queueOffsets.Load(s.Name)
-		offset, _ := stored.(int64) // zero if the queue has just been removed
+		offset, _ := stored.(int64)                                                                                   // zero if the queue has just been removed
+		sum.Degraded = (sum.Degraded || s.Degraded) && (sum.Connected || sum.Degraded) && (s.Connected || s.Degraded) // and none is down
 		sum.Forwarded, sum.Connected, sum.Refusing = min(sum.Forwarded, offset+s.Forwarded), sum.Connected && s.Connected, sum.Refusing || s.Refusing
 		sum.Paused = sum.Paused || s.Paused
 		sum.Loops, sum.Looped = sum.Loops+s.Loops, append(sum.Looped, s.Looped...)

@@ -16,16 +16,43 @@ func (rs *Rules) List() []apitypes.Rule {
 	list := []apitypes.Rule{}
 	for _, r := range rs.running() {
 		one := viewOf(&r.config, rs.trialSources).State(r.hook)
-		one.To = targetsOf(&r.config)
+		one.To, one.Queues = targetsOf(&r.config), rs.usedQueues(r)
 		if r.config.SeparateQueues {
 			s := rs.status(r)
-			one.Looped = ruleview.Looped(s.Looped)
+			one.Looped, one.Degraded = ruleview.Looped(s.Looped), s.Degraded
 			one.Forwarded, one.Waiting, one.Oldest, one.Dropped = s.Forwarded, s.Waiting, s.Oldest, s.TotalDropped
 			one.Connected, one.Paused, one.Refusing, one.LastError, one.LastErrorAt = s.Connected, s.Paused, s.Refusing, s.LastError, s.LastErrorAt
 		}
 		list = append(list, one)
 	}
 	return list
+}
+
+// usedQueues returns the queues of a rule that have messages or dead letters.
+func (rs *Rules) usedQueues(r *namedHook[config.Rule, *rules.Hook]) (all []apitypes.RuleQueue) {
+	add := func(b *bridge.Bridge, to string) {
+		if s := b.Status(); s.Waiting+s.Refused > 0 {
+			all = append(all, apitypes.RuleQueue{Name: s.Name, Bridge: to, Waiting: s.Waiting, Refused: s.Refused})
+		}
+	}
+	if input := r.hook.Input(); input != nil {
+		add(input, "")
+	}
+	add(r.hook.Bridge, onlyBridge(&r.config))
+	for _, e := range queueEntries(&r.config, nil) {
+		if q := rs.queues.named(e.name); q != nil {
+			add(q.hook, e.config)
+		}
+	}
+	return all
+}
+
+// onlyBridge returns the bridge that a rule's own queue sends to, or "".
+func onlyBridge(r *config.Rule) string {
+	if r.SeparateQueues || len(r.To) == 0 {
+		return ""
+	}
+	return r.To[0].Bridge
 }
 
 func targetsOf(r *config.Rule) []apitypes.RuleTarget {
