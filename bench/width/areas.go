@@ -42,7 +42,9 @@ const stoppedTarget = "http://127.0.0.1:1/"
 var areas = []area{
 	{name: "sessions", size: 3000, operations: []operation{
 		each("create durable sessions", connectDevices(offline, subscriptions)),
-		changeAll("retained set cmd/all stop --qos 1"),
+		each("broadcast", func(ctx context.Context, b *broker) error {
+			return b.request(ctx, http.MethodPost, "publish", `{"topic":"cmd/all","payload":"stop","qos":1}`)
+		}),
 		readOne("status"), readOne("GET /metrics"), readOne("sessions list"), readOne("sessions show device-1"), readOne("sessions queue device-1"),
 		readOne("why --topic cmd/1"),
 		readAll("sessions list -n 0"), readAll("sessions list -n 0 --sort queued"), readAll("sessions list -s device-1"), readAll("clients list --all -n 0"),
