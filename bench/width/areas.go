@@ -21,13 +21,17 @@ type operation struct {
 	readsOnly bool
 }
 
-// The job of these grows with the size: they make, list, search, count or delete everything.
+// each is a step whose job grows with the size.
 func each(name string, run step) operation {
 	return operation{text: name, run: run, limit: growingLimit}
 }
+
+// readAll lists, searches or counts everything.
 func readAll(text string) operation {
 	return operation{text: text, limit: growingLimit, readsOnly: true}
 }
+
+// changeAll changes or deletes everything.
 func changeAll(text string) operation { return operation{text: text, limit: growingLimit} }
 
 // The job of these is the same at both sizes.

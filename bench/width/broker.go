@@ -137,7 +137,7 @@ func (b *broker) cpuTime() (sum time.Duration) {
 // command runs linnet, and returns its CPU time.
 func (b *broker) command(ctx context.Context, args []string) (time.Duration, error) {
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, b.program, args...)
+	cmd := exec.CommandContext(ctx, b.program, args...) //nolint:gosec // the program that is measured
 	cmd.Dir, cmd.Stderr = b.dir, &stderr
 	if err := cmd.Run(); err != nil {
 		return 0, fmt.Errorf("%w: %s", err, &stderr)

@@ -29,7 +29,7 @@ func newAccounts(std cli.Streams) *cobra.Command {
 			})
 		})
 	cmd.Example = "  linnet accounts\n  linnet accounts add maria --scope read,publish\n  linnet accounts scopes maria admin\n  linnet accounts delete maria"
-	cmd.AddCommand(newShowListed(std, accountsPath, "an account"), newSetAccount(std), newAddAccount(std), newAccountPassword(std),
+	cmd.AddCommand(newShowListed(std, accountsPath, "an account"), newSetAccount(), newAddAccount(std), newAccountPassword(std),
 		asking(apiCommand("scopes NAME SCOPE[,SCOPE...]", "Replace the scopes of an account", "", &apiFlags{}, 2, 2,
 			func(ctx context.Context, api *apiClient, args []string) error {
 				return setScopes(ctx, api, args[0], strings.Split(args[1], ","))
@@ -90,7 +90,7 @@ func newAccountPassword(std cli.Streams) *cobra.Command {
 		})
 }
 
-func newSetAccount(std cli.Streams) *cobra.Command {
+func newSetAccount() *cobra.Command {
 	var scopes []string
 	cmd := apiCommand("set NAME", "Change an account", "", &apiFlags{}, 1, 1, func(ctx context.Context, api *apiClient, args []string) error {
 		if len(scopes) == 0 {
