@@ -216,7 +216,7 @@ func (s *session) refuses(size int64, withinQuota bool) bool {
 func (s *session) isDrained() bool {
 	s.mu.Lock()
 	defer s.unlock()
-	return s.queued() == 0 && s.window.used == 0
+	return s.openQueueLocked() == nil && s.queued() == 0 && s.window.used == 0 // a stored queue looks empty until it is open
 }
 
 // sealIfHoldsMore seals a clean session whose backlog exceeds some bytes, and updates its entry in largeBacklogs.
