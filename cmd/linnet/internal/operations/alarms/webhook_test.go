@@ -89,7 +89,7 @@ func TestAlarmsReachAStrictReceiver(t *testing.T) {
 
 func TestTemplatesOfTheManual(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../../../../docs/guides/notifications.md")
+	manual, err := os.ReadFile("../../../../../docs/guides/monitoring.md")
 	templates := regexp.MustCompile(`^(\{.*)?\$\{text}.*$`)
 	if err != nil {
 		t.Fatal(err)
