@@ -24,7 +24,7 @@ const (
 	helmInstallOld = `helm install linnet "$OLD"/linnet-*.tgz --wait --set `
 	helmUpgrade    = "helm upgrade linnet $CHART --reset-then-reuse-values --set minReadySeconds=3 "
 	helmHealthy    = "kubectl rollout status statefulset/linnet; kubectl exec linnet-0 -- linnet cluster status --wait 2m"
-	helmProcedures = "docs/scale/helm-procedures.md"
+	helmProcedures = "docs/scale/helm.md"
 	podIDs         = "kubectl get pod -l app.kubernetes.io/name=linnet -o jsonpath='{.items[*].metadata.uid} {..deletionTimestamp}'"
 	edgePod        = "-l app.kubernetes.io/name=linnet-edge"
 )

@@ -155,17 +155,16 @@ func (k kubernetes) follow(commands string, pods ...int) {
 
 // TestManifestsGuide follows the manual to a single broker and to a new cluster, both with the user database.
 func TestManifestsGuide(t *testing.T) {
-	const page = "docs/scale/cluster-deployment.md"
 	k := newKubernetes(t)
 	k.run(`cp "$DEPLOY"/kubernetes/*.yaml .`)
-	k.follow(k.manual(page, "Without Helm", 0), 0)
+	k.follow(k.manual("docs/scale/helm.md", "Without Helm", 0), 0)
 	k.leave(guideUser + " -h " + address(0))
 	k.restart(0)
 	k.find(guideUser + " -h " + address(0))
 	k.fails("mosquitto_pub -t a -n -h "+address(0), "Connection Refused")
 	k.run("kubectl delete -f linnet.yaml; podman rm -f linnet-0; rm -r linnet-0")
 
-	k.follow(k.manual(page, "Deploying a cluster", 1), 0, 1, 2)
+	k.follow(k.manual("docs/scale/cluster-operations.md", "Deploying a cluster", 1), 0, 1, 2)
 	k.leave(guideUser + " -h " + address(2))
 	k.run("podman kill linnet-0")
 	k.find(guideUser + " -h " + address(1))

@@ -107,8 +107,8 @@ func TestVMMosquittoVolumes(t *testing.T) {
 
 func TestVMCompose(t *testing.T) {
 	s := newDocker(t)
-	check := strings.Replace(s.manual("docs/guides/containers.md", "Check the broker", 0), "docker exec", "docker compose exec", 1)
-	composeAndRestore(s, s.manual("docs/guides/containers.md", "Container", 1)+check, guideUser)
+	check := strings.Replace(s.manual("docs/guides/deploying.md", "Docker and Compose", 2), "docker exec", "docker compose exec", 1)
+	composeAndRestore(s, s.manual("docs/guides/deploying.md", "Docker and Compose", 1)+check, guideUser)
 	s.run("docker compose exec linnet linnet users", "alice", "carol")
 }
 
@@ -143,27 +143,27 @@ func TestVMComposeCluster(t *testing.T) {
 	s := newDocker(t)
 	// The periodic health checks of five containers would saturate the emulated CPU.
 	s.run(`sed '/^x-machine:/a\  healthcheck: {disable: true}' /files/cluster.yaml >cluster.yaml; echo export COMPOSE_FILE=cluster.yaml >environment`)
-	s.run(strings.Replace(s.manual("docs/scale/cluster-deployment.md", "Deploying a cluster", 0), "--wait 1m", "--wait 5m", 1))
+	s.run(strings.Replace(s.manual(operationsPage, "Deploying a cluster", 0), "--wait 1m", "--wait 5m", 1))
 	s.leave("-p 1886")
 	s.await("for node in linnet-b edge-1; do docker compose exec $node linnet healthcheck; done")
-	s.run(s.manual(procedures, "Back up and restore with Compose", 0))
+	s.run(s.manual(recoveryPage, "Back up and restore with Compose", 0))
 	s.overwrite("-p 1884")
 
 	const ca = "/var/lib/docker/volumes/linnet-cluster_certificates/_data/ca.pem"
 	before := s.run("cat " + ca)
-	s.run(s.manual(procedures, "Rotate the CA with Compose", 0))
+	s.run(s.manual(operationsPage, "Rotate the CA with Compose", 0))
 	if strings.Contains(s.run("cat "+ca), before) {
 		t.Error("the old CA is still trusted")
 	}
 
-	s.run(s.manual(procedures, "Back up and restore with Compose", 1))
+	s.run(s.manual(recoveryPage, "Back up and restore with Compose", 1))
 	s.find("-p 1887")
 
 	s.run("docker compose kill linnet-c") // linnet-a is now part of every quorum
 	s.leave("-p 1884")
 	s.run("docker compose kill linnet-b")
 	s.fails("timeout 10 mosquitto_pub -q 1 -r -t lost -m quorum")
-	s.run(s.manual(procedures, "Recover from a lost quorum with Compose", 0))
+	s.run(s.manual(recoveryPage, "Recover from a lost quorum with Compose", 0))
 	s.run("docker compose kill linnet-a") // the new nodes must have its data
 	s.find("-p 1886")
 }

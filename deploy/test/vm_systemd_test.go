@@ -26,7 +26,7 @@ func TestVMPackage(t *testing.T) {
 
 	s.run(s.manual("docs/guides/deploying.md", "Debian", 1) + "cat >>/etc/linnet/linnet.yaml <<END\n" + s.manual("docs/guides/backup.md", "Schedule backups", 0) + "END")
 	s.run("runuser -u linnet linnet config check /etc/linnet/linnet.yaml")
-	s.run(s.manual("docs/reference/deployment-reference.md", "Socket activation", 0))
+	s.run(s.manual("docs/guides/deploying.md", "Socket activation", 0))
 	s.await("ls /mnt/backups/linnet/*.tar")
 	s.run("systemctl stop linnet; mosquitto_pub -h 127.0.0.1 -q 1 -t a -m b " + carol)
 	s.run("linnet upgrade; mosquitto_pub -h localhost -q 1 -t a -m b " + carol)
@@ -49,7 +49,7 @@ func TestVMPackage(t *testing.T) {
 
 	// Purging deletes the file that names the moved directory.
 	s.leave(secure)
-	s.run(s.manual("docs/reference/deployment-reference.md", "Choose the data directory", 0) + "dpkg --purge linnet; dpkg -i linnet_*.deb")
+	s.run(s.manual("docs/guides/deploying.md", "Data directory", 0) + "dpkg --purge linnet; dpkg -i linnet_*.deb")
 	s.find(secure)
 }
 
@@ -67,7 +67,7 @@ func TestVMPackageUpgrade(t *testing.T) {
 	s.run("linnet config check /etc/linnet/linnet.yaml", warning)
 
 	s.leave(alice)
-	s.run(s.manual("docs/reference/deployment-reference.md", "Choose the data directory", 0) + "test ! -e /var/lib/linnet/store")
+	s.run(s.manual("docs/guides/deploying.md", "Data directory", 0) + "test ! -e /var/lib/linnet/store")
 	s.find(alice)
 
 	const add = addCarol + `-u "admin:$(cat /srv/linnet/admin-secret)"`
@@ -91,24 +91,24 @@ func TestVMPackageCluster(t *testing.T) {
 		sed s,peers,/etc/linnet,g 1.yaml >linnet.yaml; install -g linnet -m 0640 linnet.yaml peers/{ca.pem,127.0.0.1.*} /etc/linnet
 		systemctl restart linnet; ` + startPeers + status)
 	s.leave("")
-	s.run(s.manual(procedures, "Back up and restore with systemd", 0))
+	s.run(s.manual(recoveryPage, "Back up and restore with systemd", 0))
 	s.overwrite("")
 
 	s.run(issue + "next")
-	for line := range strings.Lines(s.manual(procedures, "Rotate the CA with systemd", 0)) {
+	for line := range strings.Lines(s.manual(operationsPage, "Rotate the CA with systemd", 0)) {
 		s.run("NODE=127.0.0.1; " + line + "for NODE in 127.0.0.{2,3}; do " + strings.ReplaceAll(line, "/etc/linnet", "peers") + "done; sleep 15; " + status)
 	}
 	s.run("cmp next/ca.pem /etc/linnet/ca.pem; systemctl restart linnet; " + status + "; systemctl reload linnet")
 	s.fails("echo invalid >>/etc/linnet/linnet.yaml; systemctl reload linnet")
 	s.run("sed -i '$d' /etc/linnet/linnet.yaml")
 
-	s.run(stopPeers + s.manual(procedures, "Back up and restore with systemd", 1) + s.manual(procedures, "Back up and restore with systemd", 2) + startPeers)
+	s.run(stopPeers + s.manual(recoveryPage, "Back up and restore with systemd", 1) + s.manual(recoveryPage, "Back up and restore with systemd", 2) + startPeers)
 	s.find("-h 127.0.0.2")
 
 	s.leave("")
 	s.run(status + "; " + stopPeers)
 	s.fails("timeout 10 mosquitto_pub -q 1 -r -t lost -m quorum")
-	s.run(s.manual(procedures, "Recover from a lost quorum with systemd", 0) + startPeers + status)
+	s.run(s.manual(recoveryPage, "Recover from a lost quorum with systemd", 0) + startPeers + status)
 	s.run("systemctl stop linnet") // the new nodes must have its data
 	s.find("-h 127.0.0.3")
 }

@@ -88,7 +88,10 @@ func (s *shell) manual(page, heading string, index int) string {
 	return block
 }
 
-const procedures = "docs/scale/cluster-procedures.md"
+const (
+	operationsPage = "docs/scale/cluster-operations.md"
+	recoveryPage   = "docs/scale/cluster-recovery.md"
+)
 
 // overwrite undoes leave, so that only a restore lets find succeed.
 func (s *shell) overwrite(flags string) {

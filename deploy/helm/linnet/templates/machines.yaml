@@ -11,7 +11,7 @@
 {{- else if eq (int .Values.replicas) 5 }}
 {{-   $der := index (get $data "tls.crt" | b64dec | splitList "-----") 2 | nospace | b64dec }}
 {{-   if not (contains (last $hosts) $der) }}
-{{-     fail (printf "the certificate in the Secret %s-machines covers only three data nodes; rotate the CA as described in docs/scale/helm-procedures.md, and then set replicas=5" $name) }}
+{{-     fail (printf "the certificate in the Secret %s-machines covers only three data nodes; rotate the CA as described in docs/scale/helm.md, and then set replicas=5" $name) }}
 {{-   end }}
 {{- end }}
 {{- $_ := set $data "guard" (b64enc "this sync would replace the generated certificates; set cluster.existingSecret") }}
