@@ -25,7 +25,8 @@ func buildCustomExample(t *testing.T) string {
 		check(t, err)
 		return string(text)
 	}
-	_, code, _ := strings.Cut(read("docs/reference/custom-builds.md"), "```go")
+	_, section, _ := strings.Cut(read("docs/reference/embedding.md"), "\n## Custom builds")
+	_, code, _ := strings.Cut(section, "```go")
 	code, commands, _ := strings.Cut(code, "```")
 	if !strings.Contains(commands, "go mod edit -replace "+program.Module+"=") {
 		t.Error("the page lacks the replace directive that this build uses")
