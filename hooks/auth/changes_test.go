@@ -18,7 +18,7 @@ import (
 // The queries for changes in the manual work, and notice a user who is kept out.
 func TestDocumentedChangesQueries(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/reference/backend-reference.md")
+	page, err := os.ReadFile("../../docs/guides/databases.md")
 	must(t, err)
 	query := func(row string) string {
 		return regexp.MustCompile(`\| ` + row + " \\| `([^`]+)` \\|\n").FindStringSubmatch(string(page))[1]

@@ -38,24 +38,20 @@ var (
 	databaseURL = regexp.MustCompile(`url: .*`)
 )
 
-// backendPages returns the guide and the reference for authentication backends.
-func backendPages(t *testing.T) string {
+// backendPage returns the guide to authentication backends.
+func backendPage(t *testing.T) string {
 	t.Helper()
-	var text []byte
-	for _, name := range []string{"guides/databases.md", "reference/backend-reference.md"} {
-		page, err := os.ReadFile("../../../../docs/" + name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text = append(text, page...)
+	page, err := os.ReadFile("../../../../docs/guides/databases.md")
+	if err != nil {
+		t.Fatal(err)
 	}
-	return string(text)
+	return string(page)
 }
 
-// Every configuration of those pages admits a user of a real server.
+// Every configuration of that page admits a user of a real server.
 func TestDocumentedDatabases(t *testing.T) {
 	t.Parallel()
-	page := backendPages(t)
+	page := backendPage(t)
 	hash, err := bcrypt.GenerateFromPassword([]byte("right"), bcrypt.MinCost)
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +116,7 @@ func TestDocumentedServices(t *testing.T) {
 	if err := os.WriteFile(authority, certificate, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	page := backendPages(t)
+	page := backendPage(t)
 	n := 0
 	for _, block := range yamlBlocks.FindAllStringSubmatch(page, -1) {
 		if !strings.Contains(block[1], "\n  http:") {
@@ -161,7 +157,7 @@ func TestDocumentedTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := backendPages(t)
+	page := backendPage(t)
 	for _, block := range yamlBlocks.FindAllStringSubmatch(page, -1) {
 		if !strings.Contains(block[1], "\n  jwt:") {
 			continue
