@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the recipes of docs/guides/bridge-http.md with Debian's InfluxDB (5 MB) and with Elasticsearch, which
+# Tests the HTTP bridges of docs/reference/bridge-targets.md with Debian's InfluxDB (5 MB) and with Elasticsearch, which
 # Maven downloads (89 MB). Neither is installed. It needs Java 17, Maven and unzip. Further arguments
 # are passed to "go test".
 set -euo pipefail

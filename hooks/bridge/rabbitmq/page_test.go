@@ -15,15 +15,17 @@ import (
 	"github.com/linnetmq/linnet/test/program"
 )
 
-// TestPage runs linnet with each configuration of docs/guides/bridge-rabbitmq.md, and publishes.
+// TestPage runs linnet with each of the manual's RabbitMQ bridges, and publishes.
 func TestPage(t *testing.T) {
 	t.Parallel()
 	s := rabbit(t)
-	page, err := os.ReadFile("../../../docs/guides/bridge-rabbitmq.md")
+	page, err := os.ReadFile("../../../docs/reference/bridge-targets.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := strings.Split(string(page), "```yaml\n")[1:]
+	_, section, _ := strings.Cut(string(page), "\n## RabbitMQ bridge\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	blocks := strings.Split(section, "```yaml\n")[1:]
 	if len(blocks) != 2 {
 		t.Fatalf("the page has %d configurations", len(blocks))
 	}

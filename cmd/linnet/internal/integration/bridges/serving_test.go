@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -23,6 +24,20 @@ func readPage(t *testing.T, name string) string {
 		t.Fatal(err)
 	}
 	return string(page)
+}
+
+// targetsPage has a section for each kind of target.
+const targetsPage = "reference/bridge-targets.md"
+
+// readTarget returns the section of targetsPage with the given heading.
+func readTarget(t *testing.T, heading string) string {
+	t.Helper()
+	_, rest, found := strings.Cut(readPage(t, targetsPage), "\n## "+heading+"\n")
+	if !found {
+		t.Fatalf("%s has no section %q", targetsPage, heading)
+	}
+	section, _, _ := strings.Cut(rest, "\n## ")
+	return section
 }
 
 // configOf returns a configuration that is valid.

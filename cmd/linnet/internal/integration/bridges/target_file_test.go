@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// TestFilePage runs the configurations of docs/guides/bridge-file.md, and a rule that writes into
+// TestFilePage runs the manual's file bridges, and a rule that writes into
 // the files of a bridge.
 func TestFilePage(t *testing.T) {
 	t.Parallel()
-	configs := yamlBlocks.FindAllStringSubmatch(readPage(t, "guides/bridge-file.md"), -1)
+	configs := yamlBlocks.FindAllStringSubmatch(readTarget(t, "File bridge"), -1)
 	if len(configs) != 2 {
 		t.Fatalf("the page has %d configurations", len(configs))
 	}

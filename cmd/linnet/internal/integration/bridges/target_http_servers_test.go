@@ -125,7 +125,7 @@ func (s *realServer) ask(method, path, body string, words ...string) string {
 // forward runs a recipe with the readings, and then with many of one topic, of which none may replace another.
 func (s *realServer) forward(name, refusal string, files map[string]string) {
 	s.t.Helper()
-	text := pageConfig(s.t, "guides/bridge-http.md", name, s.address, files)
+	text := pageConfig(s.t, targetsPage, name, s.address, files)
 	forward(s.t, text, readings[0]) // it decides that temp is a number
 	if status := forward(s.t, text, readings[1:]...); status.Dropped["refused"]+int64(status.Deferred) != 1 || !strings.Contains(status.LastError, refusal) {
 		s.t.Errorf("%+v", status)

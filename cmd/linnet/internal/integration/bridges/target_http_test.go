@@ -260,7 +260,7 @@ var readings = []string{
 	"sensors/cellar/climate|cbor:\xa1\x64temp\x09",
 }
 
-// TestHTTPPage runs the configurations of docs/guides/bridge-http.md, each with a message that is refused.
+// TestHTTPPage runs the manual's HTTP bridges, each with a message that is refused.
 func TestHTTPPage(t *testing.T) {
 	t.Parallel()
 	alarms := []string{`alarms/a|<!channel> "hot"`, "alarms/b|" + strings.Repeat("x", 5000), "alarms/binary|\xff", "alarms/c|cold"}
@@ -289,7 +289,7 @@ func TestHTTPPage(t *testing.T) {
 			`PUT /devices/a%3Fb/state {"on": true}`, `PUT /devices/c/state {"on": false}`,
 		}, "decode payload"},
 	}
-	if blocks := yamlBlocks.FindAllString(readPage(t, "guides/bridge-http.md"), -1); len(blocks) != len(recipes) {
+	if blocks := yamlBlocks.FindAllString(readTarget(t, "HTTP bridge"), -1); len(blocks) != len(recipes) {
 		t.Errorf("the page has %d configurations, want %d", len(blocks), len(recipes))
 	}
 	for _, tt := range recipes {
@@ -308,7 +308,7 @@ func TestHTTPPage(t *testing.T) {
 				web.Start()
 			}
 			defer web.Config.Close() // Server.Close would break requests of other tests, by http.DefaultTransport
-			status := forward(t, pageConfig(t, "guides/bridge-http.md", tt.name, web.URL, map[string]string{
+			status := forward(t, pageConfig(t, targetsPage, tt.name, web.URL, map[string]string{
 				"influxdb-login": "Authorization: Token secret", "elasticsearch-login": "Authorization: ApiKey secret", "elasticsearch-ca.pem": testcert.Local().PEM(),
 				"telegram-url": web.URL + "/bot1:secret/sendMessage", "slack-url": web.URL + "/services/T/B/secret", "inventory-secret": "secret",
 			}), tt.messages...)

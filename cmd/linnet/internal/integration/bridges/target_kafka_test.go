@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestKafkaPage runs the configurations of docs/guides/bridge-kafka.md with a Kafka of its own.
+// TestKafkaPage runs the manual's Kafka bridges with a Kafka of its own.
 func TestKafkaPage(t *testing.T) {
 	t.Parallel()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "mqtt"), kfake.AllowAutoTopicCreation())
@@ -21,7 +21,7 @@ func TestKafkaPage(t *testing.T) {
 		`mqtt "" on`, "", // the second has a login
 		`climate-house "" {"device":null,"temp":21.5,"at":"20`,
 	}
-	blocks := yamlBlocks.FindAllStringSubmatch(readPage(t, "guides/bridge-kafka.md"), -1)
+	blocks := yamlBlocks.FindAllStringSubmatch(readTarget(t, "Kafka bridge"), -1)
 	if len(blocks) != len(want) {
 		t.Fatalf("the page has %d configurations, want %d", len(blocks), len(want))
 	}

@@ -20,11 +20,11 @@ var (
 	sqlRecipe   = regexp.MustCompile("(?s)### Write a moving average to SQL\n.*?```yaml\n(.*?)```\n\n```text\n(.*?)```")
 )
 
-// TestSQLPages runs the configurations of docs/guides/bridge-sql.md, and the recipe of
+// TestSQLPages runs the manual's SQL bridges, and the recipe of
 // docs/reference/rule-recipes.md, with real databases.
 func TestSQLPages(t *testing.T) {
 	t.Parallel()
-	page, rules := readPage(t, "guides/bridge-sql.md"), readPage(t, "reference/rule-recipes.md")
+	page, rules := readTarget(t, "SQL bridge"), readPage(t, "reference/rule-recipes.md")
 	configs, tables, recipe := yamlBlocks.FindAllStringSubmatch(page, -1), sqlBlocks.FindAllStringSubmatch(page, -1), sqlRecipe.FindStringSubmatch(rules)
 	if len(configs) != 2 || len(tables) != 2 || recipe == nil {
 		t.Fatalf("found %d configurations, %d tables and the recipe %q", len(configs), len(tables), recipe)
