@@ -27,10 +27,10 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func TestTheGuideShowsTheWorkers(t *testing.T) {
+func TestTheGuideShowsTheWorker(t *testing.T) {
 	page, err := os.ReadFile("../docs/guides/consumer-workers.md")
 	must(t, err)
-	for _, name := range []string{"worker/schema.sql", "worker/worker.py", "worker/main.go"} {
+	for _, name := range []string{"worker/schema.sql", "worker/worker.py"} {
 		text, err := os.ReadFile(name)
 		must(t, err)
 		if !strings.Contains(string(page), string(text)) {

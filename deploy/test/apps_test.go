@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// home is the broker of docs/guides/devices.md.
+// home is the broker of docs/guides/clients.md.
 type home struct {
 	*shell
 	password, login string // of the application; login has the flags for Mosquitto's clients
@@ -16,7 +16,7 @@ type home struct {
 
 func newHome(t *testing.T, user string) *home {
 	s := newShell(t)
-	_, addUsers, _ := strings.Cut(s.manual("docs/guides/devices.md", "Home automation", 0), "linnet &\n")
+	_, addUsers, _ := strings.Cut(s.manual("docs/guides/clients.md", "Home automation", 0), "linnet &\n")
 	s.run(`tar -xzf "$NEW"/*_linux_$ARCH.tar.gz linnet`)
 	_, stop := s.start("./linnet")
 	defer stop()
