@@ -168,7 +168,7 @@ func TestManualOnPhone(t *testing.T) {
 	}
 	p.click("Pages")
 	p.click("Password files")
-	p.see("h1", "Password authentication")
+	p.see("h1", "Password and ACL files")
 	p.gone("nav", "Password files")
 	p.click("Pages")
 	p.click("Change or delete users")
