@@ -47,7 +47,7 @@ const (
 // layers lists the layers of the program, the tests and the library, each from the top down.
 // A package belongs to the first one that matches it.
 var layers = []layer{
-	{"generators", "~/command/listcommands ~/command/commanddocs ~/command/manpage", "tests command loadgen config"},
+	{"generators", "~/command/listcommands ~/command/commanddocs ~/command/manpage", "tests command config"},
 	{"main", "cmd/linnet cmd/linnet/custom", "command base"},
 	{"command", "~/command/...", "command loadgen serve" + services},
 	{"serve", "~/serve/...", "serve" + services},

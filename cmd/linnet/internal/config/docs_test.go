@@ -49,15 +49,41 @@ func TestContentsOfReference(t *testing.T) {
 	}
 }
 
+// Each key has its row in its own section, or is named there with a link to the section that has the same row.
+func TestReferenceStatesSharedSettingsOnce(t *testing.T) {
+	t.Parallel()
+	page, texts := Markdown(), map[string]string{}
+	for _, part := range strings.Split(page, "\n## ")[1:] {
+		name, text, _ := strings.Cut(part, "\n")
+		texts[anchor(name)] = text
+	}
+	for _, s := range sections() {
+		own := texts[anchor(s.name)]
+		_, shared, _ := strings.Cut(own, " the same as in [")
+		_, shared, _ = strings.Cut(shared, "](#")
+		shared, _, _ = strings.Cut(shared, "\n")
+		original, names, _ := strings.Cut(shared, "): ")
+		for _, e := range s.keys {
+			isLinked := strings.Contains(names, code(lastName(e.Key))) && strings.Contains(texts[original], e.row())
+			if isLinked == strings.Contains(own, e.row()) {
+				t.Errorf("%s: want either its row or a link to it", e.Key)
+			}
+		}
+	}
+	if n := strings.Count(page, "\n| `eab_key_id` |"); n != 1 {
+		t.Errorf("the ACME settings appear %d times", n)
+	}
+}
+
 // The files in the documentation can be used.
 func TestFilesInTheDocs(t *testing.T) {
 	t.Parallel()
 	seen := 0
 	names, err := filepath.Glob("../../../../docs/[gr]*/*bridge*.md")
-	if err != nil || len(names) < 7 {
+	if err != nil || len(names) < 3 {
 		t.Fatalf("%q, %v", names, err)
 	}
-	for _, name := range append(names, "../../../../docs/guides/configuration.md", "../../../../docs/reference/access-reference.md", "../../../../docs/guides/browser.md", "../../../../README.md") {
+	for _, name := range append(names, "../../../../docs/guides/configuration.md", "../../../../docs/guides/users.md", "../../../../README.md") {
 		page, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

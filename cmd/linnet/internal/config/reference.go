@@ -77,32 +77,68 @@ func sections() []*section {
 }
 
 // Markdown is the reference as a page: which mapping has which keys, then a table for
-// each mapping.
+// each mapping. A mapping that mostly repeats an earlier one links to it.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString(pageHead + "\n| Section | Settings |\n| --- | --- |\n")
 	all := sections()
 	for _, s := range all {
-		names := make([]string, len(s.keys))
-		for i := range s.keys {
-			names[i] = code(lastName(s.keys[i].Key))
-		}
-		fmt.Fprintf(&b, "| [%s](#%s) | %s |\n", strings.NewReplacer("[", `\[`, "]", `\]`, "_", `\_`).Replace(s.name), anchor(s.name), strings.Join(names, ", "))
+		fmt.Fprintf(&b, "| %s | %s |\n", s.link(), keyNames(s.keys))
 	}
-	for _, s := range all {
+	for i, s := range all {
 		fmt.Fprintf(&b, "\n## %s\n", s.name)
 		if s.doc != "" {
 			fmt.Fprintf(&b, "\n%s\n", escape(s.doc))
+		}
+		if original, shared := s.repeated(all[:i]); original != nil {
+			fmt.Fprintf(&b, "\nThese settings are the same as in %s: %s.\n", original.link(), keyNames(shared))
+			s.keys = slices.DeleteFunc(s.keys, original.has) // so that no later section links here for them
 		}
 		if len(s.keys) > 0 {
 			b.WriteString("\n| Setting | Default | Allowed values | Applied on | Description |\n| --- | --- | --- | --- | --- |\n")
 		}
 		for i := range s.keys {
-			e := &s.keys[i]
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", lastName(e.Key), code(e.Default), escape(e.Allowed), e.Change, escape(e.Doc))
+			b.WriteString(s.keys[i].row())
 		}
 	}
 	return b.String()
+}
+
+// repeated returns the earlier section that has the most rows of s, and their keys.
+// It returns nil unless those are more than half of the rows.
+func (s *section) repeated(earlier []*section) (original *section, shared []Entry) {
+	for _, other := range earlier {
+		same := slices.DeleteFunc(slices.Clone(s.keys), func(e Entry) bool { return !other.has(e) })
+		if len(same) > max(len(shared), len(s.keys)/2) {
+			original, shared = other, same
+		}
+	}
+	return original, shared
+}
+
+// has reports whether the section has a key with exactly the same row as e.
+func (s *section) has(e Entry) bool {
+	return slices.ContainsFunc(s.keys, func(own Entry) bool { return lastName(own.Key) == lastName(e.Key) && own.row() == e.row() })
+}
+
+func (s *section) link() string {
+	return fmt.Sprintf("[%s](#%s)", strings.NewReplacer("[", `\[`, "]", `\]`, "_", `\_`).Replace(s.name), anchor(s.name))
+}
+
+// unitExamples removes the examples of durations and sizes, which the head of the page gives once.
+var unitExamples = strings.NewReplacer(", such as 10s, 5m or 1h30m", "", ", such as 64KiB or 1MiB", "")
+
+// row returns the key's row in the table of its section.
+func (e *Entry) row() string {
+	return fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", lastName(e.Key), code(e.Default), escape(unitExamples.Replace(e.Allowed)), e.Change, escape(e.Doc))
+}
+
+func keyNames(keys []Entry) string {
+	names := make([]string, len(keys))
+	for i := range keys {
+		names[i] = code(lastName(keys[i].Key))
+	}
+	return strings.Join(names, ", ")
 }
 
 // IsTopLevel reports whether a name is that of a top-level setting or section.

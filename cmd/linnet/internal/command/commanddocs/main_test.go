@@ -21,7 +21,7 @@ func TestLinksResolve(t *testing.T) {
 			t.Errorf("broken link %s", m[1])
 		}
 	}
-	if anchors["#linnet-bridges-refused-resend"] != 1 || strings.Contains(text, "homeassistant") || strings.Contains(text, "--worker") {
+	if strings.Count(text, "\n| `linnet bridges refused resend ") != 1 || strings.Contains(text, "homeassistant") || strings.Contains(text, "--worker") {
 		t.Error("want all subcommands, and nothing that is hidden")
 	}
 }
