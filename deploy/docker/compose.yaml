@@ -5,7 +5,7 @@
 #   docker compose exec linnet linnet users add alice
 #   docker compose exec linnet linnet accounts add maria --scope admin    # for http://127.0.0.1:8081/
 #
-# Other settings can also be set as environment variables; see docs/reference/deployment-reference.md.
+# Other settings can also be set as environment variables; see docs/guides/deploying.md.
 name: linnet
 
 services:

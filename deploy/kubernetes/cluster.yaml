@@ -7,7 +7,7 @@
 #   kubectl apply -f deploy/kubernetes/cluster.yaml
 #
 # Until you add a user with "linnet users add", each broker accepts only clients in its own
-# pod; see docs/scale/cluster-deployment.md. Settings shared by all nodes are environment variables in the
+# pod; see docs/scale/cluster-operations.md. Settings shared by all nodes are environment variables in the
 # ConfigMap.
 apiVersion: v1
 kind: ConfigMap

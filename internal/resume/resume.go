@@ -61,7 +61,7 @@ type Reason string
 // Error returns the label.
 func (r Reason) Error() string { return "the connection cannot be resumed: " + string(r) }
 
-// The reasons, which docs/reference/cluster-reference.md explains.
+// The reasons, which docs/scale/cluster.md explains.
 const (
 	ClientLeft     Reason = "client_left"
 	PartialPacket  Reason = "partial_packet"

@@ -1,5 +1,5 @@
 // Package custom builds the whole linnet program, with its commands, configuration, users, dashboard and cluster, plus
-// your own hooks. See docs/reference/custom-builds.md.
+// your own hooks. See docs/reference/embedding.md.
 package custom
 
 import (

@@ -31,7 +31,7 @@ type Options struct {
 	// ?socket= names a Unix socket. Separate multiple hosts with commas.
 	URL string
 	// Users is the query for a user's password. Rights is the query for the user's permissions, or "none" to
-	// skip it. The defaults are UsersQuery and RightsQuery. docs/reference/backend-reference.md describes the columns.
+	// skip it. The defaults are UsersQuery and RightsQuery. docs/guides/databases.md describes the columns.
 	Users, Rights string
 	// Changes is a query without parameters whose result changes whenever a user or a permission does. While
 	// it stays the same, the users of connected clients are read again only once an hour.

@@ -25,7 +25,7 @@ const (
 		"  powers of 1024, and `kB`, `MB`, `GB` and `TB` are powers of 1000. The `B` can be omitted.\n" +
 		"- A duration combines the units `d` (whole days), `h`, `m`, `s`, `ms`, `us` and `ns`, such as `30s`, `1h30m` or `7d`.\n" +
 		"- Relative paths are resolved against the working directory. An input file that is not there is looked up next to the configuration file. `~` and `${NAME}` are expanded only in a value that is tagged `!env`.\n" +
-		"- The *Applied on* column shows whether a change takes effect on a [reload](configuration-files.md#reload) or requires a restart.\n"
+		"- The *Applied on* column shows whether a change takes effect on a [reload](../guides/configuration.md#reload-without-a-restart) or requires a restart.\n"
 )
 
 // WriteDocs writes the page with all keys and the JSON Schema. dir must contain the pages that it links to.

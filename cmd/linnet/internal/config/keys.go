@@ -29,7 +29,7 @@ func (c *Config) buildKeys() Keys {
 		{
 			"runtime_changes", Boolean(&c.RuntimeChanges, true),
 			"Allow the API, the dashboard and commands to change the configuration. Set it to false if you deploy the file from version control. " +
-				"Existing stored changes stay in effect until they are reset. See docs/reference/configuration-changes.md.",
+				"Existing stored changes stay in effect until they are reset. See docs/guides/configuration.md.",
 		},
 		{
 			"restart_spread", with(changeable|editable, Duration(&c.RestartSpread, 0, 0, time.Hour, 1)),
@@ -39,7 +39,7 @@ func (c *Config) buildKeys() Keys {
 		{
 			"listeners", ListenerList.in(c),
 			"Network endpoints that accept client connections. A list in the file replaces the entire default list. A reload adds and removes " +
-				"listeners, which it identifies by id. See docs/reference/configuration-files.md.",
+				"listeners, which it identifies by id. See docs/guides/configuration.md.",
 		},
 		{"access", with(committed, Group(c.Access.keys())), "Authentication and authorization."},
 		{"admin", Group(Keys{
@@ -59,8 +59,8 @@ func (c *Config) buildKeys() Keys {
 				"Users who log in with a username and password. The user admin can have a password here in addition to the secret " +
 					"in data_dir. For applications, use API keys, which can have limited permissions: see linnet keys.",
 			},
-			{"oidc", Group(c.Admin.OIDC.keys()), "Single sign-on with OpenID Connect. See docs/guides/sso.md."},
-			{"trusted_headers", Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/sso.md."},
+			{"oidc", Group(c.Admin.OIDC.keys()), "Single sign-on with OpenID Connect. See docs/guides/accounts.md."},
+			{"trusted_headers", Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/accounts.md."},
 		}), "The management API."},
 		{"capabilities", with(changeable|editable, Group(c.Capabilities.keys())), "MQTT features and limits that the broker advertises to clients, named as in the MQTT specification."},
 		{"limits", with(changeable|committed|editable, Group(c.Limits.keys())), "Resource and rate limits that protect the broker."},
@@ -89,11 +89,11 @@ func (c *Config) buildKeys() Keys {
 		},
 		{
 			"payloads", with(changeable|editable, ListOf("entry", &c.Payloads, (*Payload).keys, func() []Payload { return nil })),
-			"Formats of binary payloads by topic, so that the dashboard, rules and bridges can decode them. See docs/reference/payloads.md.",
+			"Formats of binary payloads by topic, so that the dashboard, rules and bridges can decode them. See docs/reference/templates.md.",
 		},
 		{
 			"webhooks", with(changeable|editable, ListOf("webhook", &c.Webhooks, (*Webhook).keys, func() []Webhook { return nil })),
-			"HTTP endpoints that receive broker events in batches. See docs/reference/webhook.md.",
+			"HTTP endpoints that receive broker events in batches. See docs/reference/bridge-targets.md.",
 		},
 		{
 			"bridges", with(changeable|committed, BridgeList.in(c)),
@@ -120,7 +120,7 @@ func (c *Config) buildKeys() Keys {
 				"between are included in the next email."},
 			{"webhook", Group(c.AlarmWebhook.keys()), "Webhook notifications, sent when an alarm is raised or cleared. After a burst of ten, at most one is sent per minute."},
 		})), `Thresholds and notifications for the alarms that "linnet alarms" lists.`},
-		{"tracing", with(changeable|editable, Group(c.Tracing.keys())), "OpenTelemetry tracing of messages. See docs/guides/tracing.md."},
+		{"tracing", with(changeable|editable, Group(c.Tracing.keys())), "OpenTelemetry tracing of messages. See docs/guides/monitoring.md."},
 		{"metrics", with(changeable|editable, Group(Keys{
 			{
 				"topics", Words(&c.Metrics.Topics, "topic filters such as alarm/#, without $share", mqtt.ValidWatch),
@@ -173,7 +173,7 @@ func (a *Access) keys() Keys {
 		{"initial_users_file", without(committed, File(&a.InitialUsersFile, "")), "JSON Lines file, as written by linnet users export, to import at startup if " +
 			"the user database is empty. It is imported only once, and can then be deleted. Requires user_database."},
 		{"dynamic_security", Group(a.DynamicSecurity.keys()), "Manage the user database with the commands of Mosquitto's dynamic security plugin. " +
-			"See docs/migrate/dynamic-security.md."},
+			"See docs/migrate/coming-from-mosquitto.md."},
 		{"acl_file", with(sameContent, File(&a.ACLFile, "")), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{
@@ -187,14 +187,14 @@ func (a *Access) keys() Keys {
 			"Pattern that client IDs must match. %u stands for the username, and a trailing * matches any characters. For example, %u requires the client ID " +
 				"to equal the username, and %u:* requires it to start with the username and a colon, which prevents one user from taking over " +
 				"another user's client ID. IDs assigned by the broker start with capabilities.assigned_client_id_prefix and might not match. Default: " +
-				"any client ID is allowed. See docs/reference/access-reference.md.",
+				"any client ID is allowed. See docs/guides/users.md.",
 		},
 		{"ledger_file", with(sameContent, File(&a.LedgerFile, "")), "Ledger file with users and ACL rules in YAML or JSON, in the format of comqtt and mochi. It is " +
 			"checked after password_file and acl_file. " + reloadedDoc},
-		{"order", Group(a.Order.keys()), "Order in which the authentication and authorization backends are checked. See docs/reference/access-reference.md."},
+		{"order", Group(a.Order.keys()), "Order in which the authentication and authorization backends are checked. See docs/guides/users.md."},
 	}, append(secret("remember_key", &a.RememberKey,
 		"Random secret of at least 16 characters. If set, successful password checks are cached in the store, so passwords do not have to be hashed again "+
-			"after a restart. A cluster needs no key for a failover. Store it separately from the data directory and its backups. See docs/scale/reconnects.md.").without(committed), a.databaseKeys()...)...)
+			"after a restart. A cluster needs no key for a failover. Store it separately from the data directory and its backups. See docs/scale/sizing.md.").without(committed), a.databaseKeys()...)...)
 }
 
 const clientIDsWant = "a pattern such as %u:*, with * only at the end"
@@ -490,7 +490,7 @@ func (s *Store) keys() Keys {
 		{
 			"sync_delay", Duration(&s.SyncDelay, 0, 0, 2*time.Second, time.Millisecond),
 			"How long the PUBACK for a QoS 1 message may wait, if its client has been silent for as long, so that devices share their syncs. " +
-				"With 1s, an SD card wears much less, and the guarantees stay the same. Deliveries do not wait. See docs/reference/batching.md.",
+				"With 1s, an SD card wears much less, and the guarantees stay the same. Deliveries do not wait. See docs/concepts/durability.md.",
 		},
 		{"announce_durability", Boolean(&s.Announce, false), "Report the applicable durability level to MQTT 5.0 clients, in the CONNACK user property durability."},
 		{
@@ -504,7 +504,7 @@ func (s *Store) keys() Keys {
 		},
 	}
 	ks = append(ks, secret("redis_url", &s.RedisURL, "URL of the Redis server (redis engine only), such as redis://user:password@localhost:6379/0. The "+
-		"schemes rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/reference/backend-reference.md.").with(restart)...)
+		"schemes rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/guides/databases.md.").with(restart)...)
 	return append(ks, Key{
 		"redis_prefix", with(restart, AnyText(&s.RedisName, "linnet", "a string")),
 		"Prefix of all Redis keys (redis engine only). Two brokers cannot use the same prefix at the same time.",

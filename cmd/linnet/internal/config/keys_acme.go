@@ -184,7 +184,7 @@ func (v *validation) challengeAddresses() {
 		}
 		own := Listener{ID: s.Key, Address: s.HTTPAddress}
 		if i := slices.IndexFunc(taken, own.collides); i >= 0 {
-			v.add(s.Key+".http_address", "%s conflicts with listener %s; choose another address, or use another challenge (see docs/guides/acme.md)", own.Address, taken[i].ID)
+			v.add(s.Key+".http_address", "%s conflicts with listener %s; choose another address, or use another challenge (see docs/guides/tls.md)", own.Address, taken[i].ID)
 		}
 		if i := slices.IndexFunc(earlier, own.collides); i >= 0 && earlier[i].Address != own.Address {
 			v.add(s.Key+".http_address", "%s conflicts with %s in %s; use the same address in both", own.Address, earlier[i].Address, earlier[i].ID)

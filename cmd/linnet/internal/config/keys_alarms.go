@@ -43,7 +43,7 @@ func (w *AlarmWebhook) keys() Keys {
 		"incoming webhook. Default: no notifications are sent."}}
 	ks = append(ks, Key{
 		"body", Checked(&w.Body, "", "up to 1500 bytes of JSON or plain text with ${text}, ${title} or ${broker}; in JSON, put them inside strings", validAlarmBody),
-		"Template for the request body, for services such as ntfy, Teams and Discord (see docs/guides/notifications.md). Default: JSON with the fields text, broker and alarms.",
+		"Template for the request body, for services such as ntfy, Teams and Discord (see docs/guides/monitoring.md). Default: JSON with the fields text, broker and alarms.",
 	})
 	ks = append(ks, secret("secret", &w.Secret, "Secret used to sign each notification, so that the receiver can verify the sender.")...)
 	ks = append(ks, w.TLS.verifiedKey("TLS settings for an https URL."))

@@ -29,7 +29,7 @@ func (k *BridgeKafka) keys() Keys {
 	return slices.Concat(Keys{
 		{"brokers", Words(&k.Brokers, "addresses such as kafka1:9092", validHostPort), "Bootstrap brokers. The other brokers of the Kafka cluster are discovered automatically."},
 		{"topic", AnyText(&k.Topic, "mqtt", "a name such as mqtt"), "Kafka topic. It can contain placeholders such as ${topic[0]}; slashes are " +
-			"replaced with dots. See docs/guides/bridge-kafka.md."},
+			"replaced with dots. See docs/reference/bridge-targets.md."},
 		{
 			"key", AnyText(&k.Key, "${client_id}", "a string such as ${client_id}"),
 			"Record key. Records with the same key stay in order.",

@@ -27,12 +27,12 @@ type bridgeSettings interface {
 func (b *Bridge) kinds() []bridgeKind {
 	return []bridgeKind{
 		{name: "mqtt", settings: &b.MQTT, topics: true, doc: "Bridge to another MQTT broker. See docs/guides/bridge-mqtt.md."},
-		{name: "kafka", settings: &b.Kafka, key: "key", doc: "Forward messages to Apache Kafka. See docs/guides/bridge-kafka.md."},
-		{name: "rabbitmq", settings: &b.RabbitMQ, key: "routing_key", doc: "Forward messages to RabbitMQ. See docs/guides/bridge-rabbitmq.md."},
-		{name: "rocketmq", settings: &b.RocketMQ, doc: "Forward messages to Apache RocketMQ. See docs/guides/bridge-rocketmq.md."},
-		{name: "http", settings: &b.HTTP, doc: "Forward messages to an HTTP service. See docs/guides/bridge-http.md."},
-		{name: "sql", settings: &b.SQL, doc: "Write messages to a table in PostgreSQL, MySQL or MariaDB. See docs/guides/bridge-sql.md."},
-		{name: "file", settings: &b.File, doc: "Write messages to files in a directory, one message per line. See docs/guides/bridge-file.md."},
+		{name: "kafka", settings: &b.Kafka, key: "key", doc: "Forward messages to Apache Kafka. See docs/reference/bridge-targets.md."},
+		{name: "rabbitmq", settings: &b.RabbitMQ, key: "routing_key", doc: "Forward messages to RabbitMQ. See docs/reference/bridge-targets.md."},
+		{name: "rocketmq", settings: &b.RocketMQ, doc: "Forward messages to Apache RocketMQ. See docs/reference/bridge-targets.md."},
+		{name: "http", settings: &b.HTTP, doc: "Forward messages to an HTTP service. See docs/reference/bridge-targets.md."},
+		{name: "sql", settings: &b.SQL, doc: "Write messages to a table in PostgreSQL, MySQL or MariaDB. See docs/reference/bridge-targets.md."},
+		{name: "file", settings: &b.File, doc: "Write messages to files in a directory, one message per line. See docs/reference/bridge-targets.md."},
 	}
 }
 

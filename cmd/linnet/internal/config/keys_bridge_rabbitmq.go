@@ -28,7 +28,7 @@ func (r *BridgeRabbitMQ) keys() Keys {
 			"selects the default exchange, where the routing key is the name of a queue."},
 		{
 			"routing_key", AnyText(&r.RoutingKey, "${topic}", "a string such as ${topic}"),
-			"Routing key. It can contain placeholders such as ${topic[0]}; slashes in ${topic} are replaced with dots. See docs/guides/bridge-rabbitmq.md.",
+			"Routing key. It can contain placeholders such as ${topic[0]}; slashes in ${topic} are replaced with dots. See docs/reference/bridge-targets.md.",
 		},
 		{
 			"mandatory", Boolean(&r.Mandatory, true),

@@ -25,7 +25,7 @@ func (r *BridgeRocketMQ) keys() Keys {
 		{
 			"topic", AnyText(&r.Topic, "mqtt", "a name such as mqtt"),
 			"RocketMQ topic, of type FIFO or NORMAL. It must already exist. It can contain placeholders such as ${topic[0]}; slashes are replaced with " +
-				"hyphens. See docs/guides/bridge-rocketmq.md.",
+				"hyphens. See docs/reference/bridge-targets.md.",
 		},
 		{
 			"message_group", AnyText(&r.MessageGroup, "${client_id}", "a string such as ${client_id}"),

@@ -15,7 +15,7 @@ func (s *BridgeSQL) keys() Keys {
 		secret("url", &s.URL, "Database URL, such as postgres://user:password@host/database or mysql://user:password@host/database (also for MariaDB)."),
 		Key{
 			"statement", AnyText(&s.Statement, "", "a statement such as INSERT INTO readings (at, topic, value) VALUES (${at}, ${topic}, ${payload})"),
-			"SQL statement to execute for each message. Placeholders in ${} are passed as bound parameters. See docs/guides/bridge-sql.md.",
+			"SQL statement to execute for each message. Placeholders in ${} are passed as bound parameters. See docs/reference/bridge-targets.md.",
 		},
 		Key{"batch_size", Number(&s.BatchSize, 1000, 1, 65_535), "Maximum number of rows per transaction."},
 		Key{"timeout", Duration(&s.Timeout, time.Minute, time.Second, time.Hour, 1), "Transaction timeout, after which the transaction is retried."},

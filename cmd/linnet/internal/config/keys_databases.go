@@ -198,7 +198,7 @@ func (s *SQLUsers) keys(url, users, rights string) Keys {
 		{
 			"users_query", AnyText(&s.Users, "SELECT username, password, allow FROM "+users+" WHERE username = ${username}", "a query"),
 			"Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and tenant. It can contain ${username}, ${clientid}, " +
-				"${cert_common_name} and the other placeholders listed in docs/reference/backend-reference.md.",
+				"${cert_common_name} and the other placeholders listed in docs/guides/databases.md.",
 		},
 		{
 			"rights_query", AnyText(&s.Rights, "SELECT topic, access FROM "+rights+" WHERE username = ${username}", "a query, or none"),
@@ -215,7 +215,7 @@ func (s *SQLUsers) keys(url, users, rights string) Keys {
 
 func (r *RedisUsers) keys() Keys {
 	return append(append(secret("url", &r.URL, "Redis URL, such as redis://user:password@host:6379/0. The schemes rediss:// and unix:// are also "+
-		"supported. For Redis Cluster and Sentinel, see docs/reference/backend-reference.md."), Keys{
+		"supported. For Redis Cluster and Sentinel, see docs/guides/databases.md."), Keys{
 		{"layout", Choice(&r.Layout, "comqtt", "comqtt", "emqx", "go-auth"), "Layout of the Redis keys: that of comqtt, EMQX or mosquitto-go-auth."},
 		{"users_key", AnyText(&r.Users, comqttUsers, "a string"), "Name of the Redis hash that has one field per user, containing JSON with password " +
 			"and allow. With layout: emqx, this is the key prefix of the per-user hashes and defaults to mqtt_user."},
@@ -242,7 +242,7 @@ func (h *HTTPUsers) keys() Keys {
 		{
 			"parameters", Words(&h.Parameters, "parameters such as user=${username}", pairLike("user=${username}")),
 			"With format: emqx, the request parameters. Values can contain ${username}, ${password}, ${clientid}, ${peerhost}, ${topic}, ${action} and the " +
-				"other placeholders listed in docs/reference/backend-reference.md. Default: these placeholders, each under its own name.",
+				"other placeholders listed in docs/guides/databases.md. Default: these placeholders, each under its own name.",
 		},
 		{
 			"rights_parameters", Words(&h.RightsParameters, "parameters such as topic=${topic}, or none", pairOrNone),

@@ -66,7 +66,7 @@ func (l *Listener) buildKeys() Keys {
 		},
 		{
 			"tenant", with(grants|reconnect, Checked(&l.Tenant, "", "1 to 64 ASCII letters, digits, dots, hyphens and underscores", mqtt.ValidTenantName)),
-			"Tenant of all clients of this listener. It is created at startup or reload. See docs/reference/tenant-reference.md.",
+			"Tenant of all clients of this listener. It is created at startup or reload. See docs/scale/tenants.md.",
 		},
 		{
 			"operators", with(grants|reconnect, Boolean(&l.Operators, false)),
@@ -75,7 +75,7 @@ func (l *Listener) buildKeys() Keys {
 		{
 			"mount_point", with(grants|reconnect, Checked(&l.MountPoint, "", "a topic prefix such as site1/ or users/%u/", ValidMountPoint)),
 			"Prefix that is added to the topics of this listener's clients, and removed from the messages that they receive. %u stands for the username and " +
-				"%c for the client ID. See docs/reference/tenant-reference.md.",
+				"%c for the client ID. See docs/scale/tenants.md.",
 		},
 		{"mount_point_in_acl", with(grants|reconnect, Boolean(&l.MountPointInACL, false)), "Match ACL rules against topics that include the mount point, as Mosquitto does."},
 		{"path", with(neutral|reopen|gatewayRestart, Checked(&l.Path, "", "a path such as /mqtt, or * for any path", ValidPath)), "URL path that WebSocket clients connect to (ws and wss " +
@@ -144,7 +144,7 @@ func (c *Certificates) keys() Keys {
 	}, Key{
 		"maximum_record_size", with(neutral|reopen, or(Size(&c.RecordSize, 0, 256, 16<<10), &c.RecordSize, "default").defaulting("default")),
 		"Maximum amount of data in each TLS record sent to a client (tls and wss only), for devices with small buffers that cannot ask for a limit. " +
-			"By default it is 16KiB, or less if the client asks. See docs/reference/tls-reference.md.",
+			"By default it is 16KiB, or less if the client asks. See docs/guides/tls.md.",
 	}, Key{
 		"alpn", with(neutral, Words(&c.ALPN, "protocol names of 1 to 255 bytes, or *", validALPN)),
 		`Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that do not use ALPN are always accepted. Default: mqtt.`,
@@ -161,11 +161,11 @@ func (c *Certificates) keys() Keys {
 		"Accept a certificate only if the user database has a user with its identity, so that deleting the user locks the certificate out.",
 	}, Key{
 		"tenant_from", with(grants|reconnect, without(gatewayRestart, Choice(&c.TenantFrom, "", Organization, OrganizationalUnit, CommonName))),
-		"Field of the client certificate's subject that names the client's tenant. See docs/reference/tenant-reference.md.",
+		"Field of the client certificate's subject that names the client's tenant. See docs/scale/tenants.md.",
 	}, Key{
 		"ticket_keys_in_memory", with(neutral|reopen, Boolean(&c.TicketsInMemory, false)),
 		"Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients then cannot resume TLS sessions after a " +
-			"restart or failover. See docs/scale/reconnects.md.",
+			"restart or failover. See docs/scale/sizing.md.",
 	})...)
 }
 
@@ -188,7 +188,7 @@ func (c *Certificates) serverKeys() Keys {
 			"Additional server certificates, each with cert_file and key_file, selected by the server name (SNI) that the client requests. The main cert_file " +
 				"is used if the client sends no name or none matches.",
 		},
-		{"acme", with(neutral, Group(c.ACME.keys())), "Obtain and renew the certificate automatically, from Let's Encrypt or another ACME CA, instead of using cert_file and key_file. See docs/guides/acme.md."},
+		{"acme", with(neutral, Group(c.ACME.keys())), "Obtain and renew the certificate automatically, from Let's Encrypt or another ACME CA, instead of using cert_file and key_file. See docs/guides/tls.md."},
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 type property uint16
 
 const (
-	restart        property = 1 << iota // a reload does not apply it; docs/reference/configuration-files.md gives the reasons
+	restart        property = 1 << iota // a reload does not apply it; docs/guides/configuration.md gives the reasons
 	gatewayRestart                      // a follower or an edge node restarts in place to apply it
 	changeable                          // run-time changes can affect it
 	editable                            // "config set" accepts it, unless it names a file or a variable, or needs a restart

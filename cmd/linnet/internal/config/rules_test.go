@@ -16,7 +16,7 @@ import (
 	"github.com/linnetmq/linnet/test/need"
 )
 
-// singleBroker is a broker with a read-only file in the model of docs/concepts/configuration-rules.md.
+// singleBroker is a broker with a read-only file in the model of docs/guides/configuration.md.
 type singleBroker struct {
 	file, want modelSettings
 	changes    string // encoded

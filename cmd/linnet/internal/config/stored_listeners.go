@@ -15,7 +15,7 @@ import (
 // ListenerList is the list of listeners. Unlike Lists, it is not edited as text, and the name of an entry is its ID.
 const ListenerList List = "listeners"
 
-var errListenersInCluster = errors.New("each node of a cluster has its own listeners; edit the configuration file of every node, and run linnet reload there (see docs/reference/tls-reference.md)")
+var errListenersInCluster = errors.New("each node of a cluster has its own listeners; edit the configuration file of every node, and run linnet reload there (see docs/guides/tls.md)")
 
 var listenerID = regexp.MustCompile(`^[[:alnum:]][[:alnum:]._-]{0,63}$`)
 

@@ -83,7 +83,7 @@ func TestEditedListenerAcceptsDeviceCertificates(t *testing.T) {
 	}
 }
 
-// A listener's setting has the value that was last given to it, in the file or through the API (rule 1 of docs/concepts/configuration-rules.md).
+// A listener's setting has the value that was last given to it, in the file or through the API (rule 1 of docs/guides/configuration.md).
 func TestListenersFollowTheLastEdit(t *testing.T) {
 	t.Parallel()
 	keys := []string{"maximum_connections", "tcp_keep_alive"}

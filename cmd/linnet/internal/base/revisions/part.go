@@ -1,5 +1,5 @@
 // Package revisions decides what a new revision of a file does to the configuration in effect, by the rules in
-// docs/concepts/configuration-rules.md. Every way to commit a file ends in Part.Decide, which does no I/O.
+// docs/guides/configuration.md. Every way to commit a file ends in Part.Decide, which does no I/O.
 package revisions
 
 import (

@@ -13,7 +13,7 @@ shutdown_timeout: 10s
 
 # Allow the API, the dashboard and commands to change the configuration. Set it to false if you deploy the
 # file from version control. Existing stored changes stay in effect until they are reset. See
-# docs/reference/configuration-changes.md.
+# docs/guides/configuration.md.
 runtime_changes: true
 
 # Period over which idle clients are disconnected during a restart or upgrade, so that they do not all
@@ -22,7 +22,7 @@ runtime_changes: true
 restart_spread: 0s
 
 # Network endpoints that accept client connections. A list in the file replaces the entire default list. A
-# reload adds and removes listeners, which it identifies by id. See docs/reference/configuration-files.md.
+# reload adds and removes listeners, which it identifies by id. See docs/guides/configuration.md.
 listeners:
   - id: mqtt
     address: 0.0.0.0:1883
@@ -70,14 +70,14 @@ listeners:
   #   # are refused.
   #   username_as_client_id: false
   #   # Tenant of all clients of this listener. It is created at startup or reload. See
-  #   # docs/reference/tenant-reference.md. Allowed: 1 to 64 ASCII letters, digits, dots, hyphens and
+  #   # docs/scale/tenants.md. Allowed: 1 to 64 ASCII letters, digits, dots, hyphens and
   #   # underscores.
   #   tenant: ""
   #   # Treat the clients of this listener as operators, who see the topics of all tenants. This does not
   #   # apply to logins from a backend that returns tenants.
   #   operators: false
   #   # Prefix that is added to the topics of this listener's clients, and removed from the messages that they
-  #   # receive. %u stands for the username and %c for the client ID. See docs/reference/tenant-reference.md.
+  #   # receive. %u stands for the username and %c for the client ID. See docs/scale/tenants.md.
   #   # Allowed: a topic prefix such as site1/ or users/%u/.
   #   mount_point: ""
   #   # Match ACL rules against topics that include the mount point, as Mosquitto does.
@@ -194,7 +194,7 @@ listeners:
   #     old_devices: false
   #     # Maximum amount of data in each TLS record sent to a client (tls and wss only), for devices with
   #     # small buffers that cannot ask for a limit. By default it is 16KiB, or less if the client asks. See
-  #     # docs/reference/tls-reference.md. Allowed: a size from 256B to 16KiB, such as 64KiB or 1MiB, or
+  #     # docs/guides/tls.md. Allowed: a size from 256B to 16KiB, such as 64KiB or 1MiB, or
   #     # default.
   #     maximum_record_size: default
   #     # Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that
@@ -212,10 +212,10 @@ listeners:
   #     # user locks the certificate out.
   #     require_user: false
   #     # Field of the client certificate's subject that names the client's tenant. See
-  #     # docs/reference/tenant-reference.md. Allowed: organization, organizational_unit or common_name.
+  #     # docs/scale/tenants.md. Allowed: organization, organizational_unit or common_name.
   #     tenant_from: ""
   #     # Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients
-  #     # then cannot resume TLS sessions after a restart or failover. See docs/scale/reconnects.md.
+  #     # then cannot resume TLS sessions after a restart or failover. See docs/scale/sizing.md.
   #     ticket_keys_in_memory: false
   #     # File with the certificate revocation lists (CRLs) of the client CAs, in PEM or DER. Clients are
   #     # refused if the CRL of their issuer is missing or out of date. Connected clients are disconnected
@@ -230,7 +230,7 @@ listeners:
   #     # that the client requests. The main cert_file is used if the client sends no name or none matches.
   #     certificates: []
   #     # Obtain and renew the certificate automatically, from Let's Encrypt or another ACME CA, instead of
-  #     # using cert_file and key_file. See docs/guides/acme.md.
+  #     # using cert_file and key_file. See docs/guides/tls.md.
   #     acme:
   #       # Names that the certificate is valid for. Setting this enables ACME and accepts the CA's terms of
   #       # service. A wildcard requires dns_command. Allowed: host names such as mqtt.example.com, without a
@@ -296,7 +296,7 @@ access:
   # is imported only once, and can then be deleted. Requires user_database.
   #initial_users_file: ""
   # Manage the user database with the commands of Mosquitto's dynamic security plugin. See
-  # docs/migrate/dynamic-security.md.
+  # docs/migrate/coming-from-mosquitto.md.
   dynamic_security:
     # Accept commands on $CONTROL/dynamic-security/v1 from clients that a rule in the user database allows to
     # publish there. Requires user_database.
@@ -321,7 +321,7 @@ access:
   # For example, %u requires the client ID to equal the username, and %u:* requires it to start with the
   # username and a colon, which prevents one user from taking over another user's client ID. IDs assigned by
   # the broker start with capabilities.assigned_client_id_prefix and might not match. Default: any client ID
-  # is allowed. See docs/reference/access-reference.md. Allowed: a pattern such as %u:*, with * only at the
+  # is allowed. See docs/guides/users.md. Allowed: a pattern such as %u:*, with * only at the
   # end.
   #client_ids: ""
   # Ledger file with users and ACL rules in YAML or JSON, in the format of comqtt and mochi. It is checked
@@ -329,7 +329,7 @@ access:
   # configuration reload.
   #ledger_file: ""
   # Order in which the authentication and authorization backends are checked. See
-  # docs/reference/access-reference.md.
+  # docs/guides/users.md.
   order:
     # Backends used for authentication, in order. Backends that are not listed are skipped. Default: all.
     # Allowed: jwt, password_file, user_database, ledger_file, postgresql, mysql, redis, http, ldap or none.
@@ -342,7 +342,7 @@ access:
     otherwise: deny
   # Random secret of at least 16 characters. If set, successful password checks are cached in the store, so
   # passwords do not have to be hashed again after a restart. A cluster needs no key for a failover. Store it
-  # separately from the data directory and its backups. See docs/scale/reconnects.md. The value is never
+  # separately from the data directory and its backups. See docs/scale/sizing.md. The value is never
   # logged or displayed. Allowed: a string; set either remember_key or remember_key_file, not both, and
   # neither with remember_key_env.
   #remember_key: ""
@@ -363,7 +363,7 @@ access:
     #url_env: ""
     # Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and
     # tenant. It can contain ${username}, ${clientid}, ${cert_common_name} and the other placeholders listed
-    # in docs/reference/backend-reference.md. Allowed: a query.
+    # in docs/guides/databases.md. Allowed: a query.
     users_query: "SELECT username, password, allow FROM mqtt_user WHERE username = ${username}"
     # Query that returns the user's permissions. The columns are topic and access; or permission, action and
     # topic; or only topic. With none, acl_file and ledger_file decide. Allowed: a query, or none.
@@ -417,7 +417,7 @@ access:
     #url_env: ""
     # Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and
     # tenant. It can contain ${username}, ${clientid}, ${cert_common_name} and the other placeholders listed
-    # in docs/reference/backend-reference.md. Allowed: a query.
+    # in docs/guides/databases.md. Allowed: a query.
     users_query: "SELECT username, password, allow FROM auth WHERE username = ${username}"
     # Query that returns the user's permissions. The columns are topic and access; or permission, action and
     # topic; or only topic. With none, acl_file and ledger_file decide. Allowed: a query, or none.
@@ -462,7 +462,7 @@ access:
   # Authentication and authorization with Redis. See docs/guides/databases.md.
   redis:
     # Redis URL, such as redis://user:password@host:6379/0. The schemes rediss:// and unix:// are also
-    # supported. For Redis Cluster and Sentinel, see docs/reference/backend-reference.md. The value is never
+    # supported. For Redis Cluster and Sentinel, see docs/guides/databases.md. The value is never
     # logged or displayed. Allowed: a string; set either url or url_file, not both, and neither with url_env.
     #url: ""
     # File that contains the value of url on a single line.
@@ -544,7 +544,7 @@ access:
     wildcards: false
     # With format: emqx, the request parameters. Values can contain ${username}, ${password}, ${clientid},
     # ${peerhost}, ${topic}, ${action} and the other placeholders listed in
-    # docs/reference/backend-reference.md. Default: these placeholders, each under its own name. Allowed:
+    # docs/guides/databases.md. Default: these placeholders, each under its own name. Allowed:
     # parameters such as user=${username}.
     #parameters: []
     # With format: emqx, the parameters sent to rights_url. Default: the same as parameters. Allowed:
@@ -739,7 +739,7 @@ admin:
       #   # PEM file with the private key for the certificate.
       #   key_file: ""
     # Obtain and renew the certificate automatically, from Let's Encrypt or another ACME CA, instead of using
-    # cert_file and key_file. See docs/guides/acme.md.
+    # cert_file and key_file. See docs/guides/tls.md.
     acme:
       # Names that the certificate is valid for. Setting this enables ACME and accepts the CA's terms of
       # service. A wildcard requires dns_command. Allowed: host names such as mqtt.example.com, without a
@@ -815,7 +815,7 @@ admin:
     #   # Allow this user to log in from localhost only. Requires admin.proxy_trusted. The minimum password
     #   # length does not apply.
     #   loopback: false
-  # Single sign-on with OpenID Connect. See docs/guides/sso.md.
+  # Single sign-on with OpenID Connect. See docs/guides/accounts.md.
   oidc:
     # Issuer URL, exactly as the provider reports it, including any trailing slash. It must use https, except
     # on localhost. Default: single sign-on is disabled. Allowed: an http or https URL.
@@ -863,7 +863,7 @@ admin:
     # Maximum duration of a dashboard login. Changes to a user's groups take effect at the next login.
     # Allowed: a duration from 1m to 7d, such as 10s, 5m or 1h30m, in whole seconds.
     session_lifetime: 8h
-  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/sso.md.
+  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/accounts.md.
   trusted_headers:
     # Accept the user and groups that a proxy reports. The proxy must overwrite or remove both headers in
     # every request.
@@ -1189,7 +1189,7 @@ store:
   durability: fsync
   # How long the PUBACK for a QoS 1 message may wait, if its client has been silent for as long, so that
   # devices share their syncs. With 1s, an SD card wears much less, and the guarantees stay the same.
-  # Deliveries do not wait. See docs/reference/batching.md. Allowed: a duration from 0s to 2s, such as 10s, 5m
+  # Deliveries do not wait. See docs/concepts/durability.md. Allowed: a duration from 0s to 2s, such as 10s, 5m
   # or 1h30m.
   sync_delay: 0s
   # Report the applicable durability level to MQTT 5.0 clients, in the CONNACK user property durability.
@@ -1207,7 +1207,7 @@ store:
     #   durability: fsync
   # URL of the Redis server (redis engine only), such as redis://user:password@localhost:6379/0. The schemes
   # rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see
-  # docs/reference/backend-reference.md. The value is never logged or displayed. Allowed: a string; set either
+  # docs/guides/databases.md. The value is never logged or displayed. Allowed: a string; set either
   # redis_url or redis_url_file, not both, and neither with redis_url_env.
   #redis_url: ""
   # File that contains the value of redis_url on a single line.
@@ -1432,7 +1432,7 @@ emqx:
 sparkplug: false
 
 # Formats of binary payloads by topic, so that the dashboard, rules and bridges can decode them. See
-# docs/reference/payloads.md.
+# docs/reference/templates.md.
 #payloads:
   # All settings of one entry:
   #   # Topic filters that select the messages with this format. Allowed: topic filters such as sensors/#,
@@ -1448,7 +1448,7 @@ sparkplug: false
   #   # plant.Reading.
   #   message: ""
 
-# HTTP endpoints that receive broker events in batches. See docs/reference/webhook.md.
+# HTTP endpoints that receive broker events in batches. See docs/reference/bridge-targets.md.
 #webhooks:
   # All settings of one webhook:
   #   # URL that receives the batches as POST requests. Allowed: an http or https URL.
@@ -1669,13 +1669,13 @@ sparkplug: false
   #     state: both
   #     # Topic for the connection state. Default: $SYS/broker/connection/CLIENT_ID/state. Allowed: a topic.
   #     state_topic: ""
-  #   # Forward messages to Apache Kafka. See docs/guides/bridge-kafka.md.
+  #   # Forward messages to Apache Kafka. See docs/reference/bridge-targets.md.
   #   kafka:
   #     # Bootstrap brokers. The other brokers of the Kafka cluster are discovered automatically. Allowed:
   #     # addresses such as kafka1:9092.
   #     brokers: []
   #     # Kafka topic. It can contain placeholders such as ${topic[0]}; slashes are replaced with dots. See
-  #     # docs/guides/bridge-kafka.md. Allowed: a name such as mqtt.
+  #     # docs/reference/bridge-targets.md. Allowed: a name such as mqtt.
   #     topic: mqtt
   #     # Record key. Records with the same key stay in order. Allowed: a string such as ${client_id}.
   #     key: "${client_id}"
@@ -1732,7 +1732,7 @@ sparkplug: false
   #       alpn: ""
   #       # Minimum TLS version. Allowed: 1.2 or 1.3.
   #       minimum_version: "1.2"
-  #   # Forward messages to RabbitMQ. See docs/guides/bridge-rabbitmq.md.
+  #   # Forward messages to RabbitMQ. See docs/reference/bridge-targets.md.
   #   rabbitmq:
   #     # RabbitMQ nodes. The first reachable node is used. Allowed: addresses such as rabbit1:5672.
   #     addresses: []
@@ -1742,7 +1742,7 @@ sparkplug: false
   #     # the routing key is the name of a queue. Allowed: a name such as amq.topic.
   #     exchange: amq.topic
   #     # Routing key. It can contain placeholders such as ${topic[0]}; slashes in ${topic} are replaced with
-  #     # dots. See docs/guides/bridge-rabbitmq.md. Allowed: a string such as ${topic}.
+  #     # dots. See docs/reference/bridge-targets.md. Allowed: a string such as ${topic}.
   #     routing_key: "${topic}"
   #     # Treat a message that is not routed to any queue as refused, and log it. If false, it is counted as
   #     # forwarded.
@@ -1786,14 +1786,14 @@ sparkplug: false
   #       alpn: ""
   #       # Minimum TLS version. Allowed: 1.2 or 1.3.
   #       minimum_version: "1.2"
-  #   # Forward messages to Apache RocketMQ. See docs/guides/bridge-rocketmq.md.
+  #   # Forward messages to Apache RocketMQ. See docs/reference/bridge-targets.md.
   #   rocketmq:
   #     # RocketMQ 5 proxies. The first reachable proxy is used. Allowed: addresses such as rocketmq1:8081.
   #     endpoints: []
   #     # RocketMQ namespace of the topics, if namespaces are in use.
   #     namespace: ""
   #     # RocketMQ topic, of type FIFO or NORMAL. It must already exist. It can contain placeholders such as
-  #     # ${topic[0]}; slashes are replaced with hyphens. See docs/guides/bridge-rocketmq.md. Allowed: a name
+  #     # ${topic[0]}; slashes are replaced with hyphens. See docs/reference/bridge-targets.md. Allowed: a name
   #     # such as mqtt.
   #     topic: mqtt
   #     # Message group. Messages in the same group stay in order. It can contain placeholders. Allowed: a
@@ -1844,7 +1844,7 @@ sparkplug: false
   #       alpn: ""
   #       # Minimum TLS version. Allowed: 1.2 or 1.3.
   #       minimum_version: "1.2"
-  #   # Forward messages to an HTTP service. See docs/guides/bridge-http.md.
+  #   # Forward messages to an HTTP service. See docs/reference/bridge-targets.md.
   #   http:
   #     # Request URL. The path and query can contain placeholders such as ${topic[1]}. See
   #     # docs/reference/templates.md. Allowed: an http or https URL without placeholders in the host.
@@ -1950,7 +1950,7 @@ sparkplug: false
   #     # the service is unreachable or the URL or credentials are wrong. Allowed: an integer from 1 to 1000,
   #     # or unlimited.
   #     attempts: unlimited
-  #   # Write messages to a table in PostgreSQL, MySQL or MariaDB. See docs/guides/bridge-sql.md.
+  #   # Write messages to a table in PostgreSQL, MySQL or MariaDB. See docs/reference/bridge-targets.md.
   #   sql:
   #     # Database URL, such as postgres://user:password@host/database or mysql://user:password@host/database
   #     # (also for MariaDB). The value is never logged or displayed. Allowed: a string; set either url or
@@ -1962,7 +1962,7 @@ sparkplug: false
   #     # without $; do not also set url or url_file.
   #     url_env: ""
   #     # SQL statement to execute for each message. Placeholders in ${} are passed as bound parameters. See
-  #     # docs/guides/bridge-sql.md. Allowed: a statement such as INSERT INTO readings (at, topic, value)
+  #     # docs/reference/bridge-targets.md. Allowed: a statement such as INSERT INTO readings (at, topic, value)
   #     # VALUES (${at}, ${topic}, ${payload}).
   #     statement: ""
   #     # Maximum number of rows per transaction. Allowed: an integer from 1 to 65535.
@@ -1970,7 +1970,7 @@ sparkplug: false
   #     # Transaction timeout, after which the transaction is retried. Allowed: a duration from 1s to 1h, such
   #     # as 10s, 5m or 1h30m.
   #     timeout: 1m
-  #   # Write messages to files in a directory, one message per line. See docs/guides/bridge-file.md.
+  #   # Write messages to files in a directory, one message per line. See docs/reference/bridge-targets.md.
   #   file:
   #     # Directory for the output files. It is created if missing.
   #     directory: ""
@@ -2281,7 +2281,7 @@ alarms:
     # are sent. Allowed: an http or https URL.
     #url: ""
     # Template for the request body, for services such as ntfy, Teams and Discord (see
-    # docs/guides/notifications.md). Default: JSON with the fields text, broker and alarms. Allowed: up to
+    # docs/guides/monitoring.md). Default: JSON with the fields text, broker and alarms. Allowed: up to
     # 1500 bytes of JSON or plain text with ${text}, ${title} or ${broker}; in JSON, put them inside strings.
     #body: ""
     # Secret used to sign each notification, so that the receiver can verify the sender. The value is never
@@ -2311,7 +2311,7 @@ alarms:
     # without $; do not also set header or header_file.
     #header_env: ""
 
-# OpenTelemetry tracing of messages. See docs/guides/tracing.md.
+# OpenTelemetry tracing of messages. See docs/guides/monitoring.md.
 tracing:
   # URL of the collector that receives spans by OTLP over HTTP. The path defaults to /v1/traces. With off,
   # tracing is disabled. Allowed: a URL such as http://localhost:4318, or off.

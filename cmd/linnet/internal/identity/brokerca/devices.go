@@ -197,7 +197,7 @@ func (s *Service) listenerWarnings(by caller, cert *x509.Certificate) (warnings 
 		}
 	}
 	if len(warnings) == 0 && cert.PublicKeyAlgorithm == x509.RSA {
-		return []string{"the broker's own certificates use ECDSA; a device that supports only RSA also needs a listener with an RSA certificate, see docs/reference/tls-reference.md#support-legacy-devices"}
+		return []string{"the broker's own certificates use ECDSA; a device that supports only RSA also needs a listener with an RSA certificate, see docs/guides/tls.md#support-legacy-devices"}
 	}
 	return warnings
 }

@@ -44,7 +44,7 @@ func (im *importer) comqttBridge(path string) error {
 		err = errors.New("no file is specified")
 	}
 	if err != nil {
-		im.skipImportant("bridge-path: %v. Run the import where the file is available, or configure the bridge manually (see docs/guides/bridge-kafka.md). Until "+
+		im.skipImportant("bridge-path: %v. Run the import where the file is available, or configure the bridge manually (see docs/reference/bridge-targets.md). Until "+
 			"then, no messages are sent to Kafka.", err)
 		return nil
 	}

@@ -112,7 +112,7 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 var emqx4Setting = regexp.MustCompile(`(?m)^\s*(allow_anonymous\s*=|listener\.\w+\.)`)
 
 func errEMQX4(name string) error {
-	return fmt.Errorf("%s is for EMQX 4, but only EMQX 5 and 6 can be imported. Run linnet setup to create a new configuration; backend-reference.md explains "+
+	return fmt.Errorf("%s is for EMQX 4, but only EMQX 5 and 6 can be imported. Run linnet setup to create a new configuration; docs/guides/databases.md explains "+
 		"how to keep using users stored in MySQL, PostgreSQL or Redis", name)
 }
 
@@ -171,7 +171,7 @@ func (im *emqxImporter) enabled(n *hocon.Node) bool {
 var emqxUnsupported = []struct{ path, advice string }{
 	{"schema_validation.validations", "Messages are not validated. A rule can republish the valid ones"},
 	{"message_transformation.transformations", "Messages are not transformed. A rule can republish them in modified form"},
-	{"schema_registry", "Linnet reads Protobuf schemas from files: see payloads.md"},
+	{"schema_registry", "Linnet reads Protobuf schemas from files: see docs/reference/templates.md"},
 	{"cluster.links", "Connect to the other clusters with bridges: see bridge-mqtt.md"},
 }
 

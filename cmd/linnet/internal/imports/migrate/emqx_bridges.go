@@ -249,7 +249,7 @@ func (im *emqxImporter) kafkaBridge(b *config.Bridge, a emqxAction, q *emqxsql.Q
 	if login := a.connector.Get("authentication"); login != nil && login.Text("") != "none" {
 		k.Username, k.Password = login.Get("username").Text(""), config.NewSecret(im.secret(login.Get("password")))
 		if k.Mechanism = emqxMechanisms[login.Get("mechanism").Text("")]; k.Mechanism == "" {
-			return errors.New("its authentication mechanism is not supported; see bridge-kafka.md")
+			return errors.New("its authentication mechanism is not supported; see docs/reference/bridge-targets.md")
 		}
 	}
 	return nil

@@ -24,7 +24,7 @@ func checkPlaceholders(text string, more ...string) error {
 	known := append([]string{"username", "clientid", "peerhost", "peerport", "listener", "cert_common_name", "cert_subject"}, more...)
 	for _, found := range placeholder.FindAllStringSubmatch(text, -1) {
 		if !slices.Contains(known, found[1]) {
-			return fmt.Errorf("the placeholder %s is not supported; see backend-reference.md", found[0])
+			return fmt.Errorf("the placeholder %s is not supported; see docs/guides/databases.md", found[0])
 		}
 	}
 	return nil

@@ -98,7 +98,7 @@ func (m *mosquittoFile) service(h *config.HTTPUsers) {
 	}
 	h.Format, h.URL, h.Rights = "go-auth", config.NewSecret(at+option("getuser_uri")), at+option("aclcheck_uri")
 	m.im.warnAt("access.http.rights_url", "Mosquitto authorizes each delivered message, whereas Linnet authorizes the subscription. Wildcard filters are "+
-		"refused unless access.http.wildcards is true (LINNET_ACCESS_HTTP_WILDCARDS=true); the service must then judge filters. See docs/reference/backend-reference.md.")
+		"refused unless access.http.wildcards is true (LINNET_ACCESS_HTTP_WILDCARDS=true); the service must then judge filters. See docs/guides/databases.md.")
 	if uri := option("superuser_uri"); uri != "" && m.checksSuperusers("http_") {
 		h.Superuser = at + uri
 	}

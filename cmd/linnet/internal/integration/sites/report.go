@@ -12,7 +12,7 @@ import (
 )
 
 // A report consists of User Properties on the bridge's state message, so that every broker accepts it. The first is
-// always present. docs/reference/sites-reference.md specifies them.
+// always present. docs/guides/remote-sites.md specifies them.
 const (
 	queuedProperty    = "linnet-queued"
 	bytesProperty     = "linnet-queued-bytes"

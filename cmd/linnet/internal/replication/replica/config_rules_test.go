@@ -321,7 +321,7 @@ func (w *world) key() string {
 	return revisions.Digest(fmt.Append(text, w.leader, w.applied))
 }
 
-// TestRulesInCluster checks rules 1 to 4 of docs/concepts/configuration-rules.md after every short sequence of events.
+// TestRulesInCluster checks rules 1 to 4 of docs/guides/configuration.md after every short sequence of events.
 func TestRulesInCluster(t *testing.T) {
 	t.Parallel()
 	for _, s := range []ruleSearch{{name: config.GeneralPasswordFile, size: 1}, {name: config.GeneralPasswordFile, size: 3}, {name: revisions.Settings, size: 3}} {
