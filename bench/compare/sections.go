@@ -59,7 +59,7 @@ var sections = []section{
 	},
 	{
 		id: "storms", title: "Reconnect storms", brokers: []string{"linnet-wave", "mosquitto-wave", "flashmq-wave"},
-		about: "5,000 devices with TLS, passwords and queued messages [reconnect at once](../scale/sizing.md). Only Linnet writes their sessions to disk as they connect.",
+		about: "5,000 devices with TLS, passwords and queued messages [reconnect at once](../scale/sizing.md#reconnect-storms). Only Linnet writes their sessions to disk as they connect.",
 		rows: []pageRow{
 			{"After a restart, full handshakes: seconds until all are served", "wave of 5,000, full handshakes, after a restart", lastServed},
 			{"Meanwhile, p99 latency of connected clients in µs", "wave of 5,000, full handshakes, after a restart", p99During},

@@ -69,16 +69,15 @@ listeners:
   #   # Replace each client's ID with its username, so that a user has one session. Clients without a username
   #   # are refused.
   #   username_as_client_id: false
-  #   # Tenant of all clients of this listener. It is created at startup or reload. See
-  #   # docs/scale/tenants.md. Allowed: 1 to 64 ASCII letters, digits, dots, hyphens and
-  #   # underscores.
+  #   # Tenant of all clients of this listener. It is created at startup or reload. See docs/scale/tenants.md.
+  #   # Allowed: 1 to 64 ASCII letters, digits, dots, hyphens and underscores.
   #   tenant: ""
   #   # Treat the clients of this listener as operators, who see the topics of all tenants. This does not
   #   # apply to logins from a backend that returns tenants.
   #   operators: false
   #   # Prefix that is added to the topics of this listener's clients, and removed from the messages that they
-  #   # receive. %u stands for the username and %c for the client ID. See docs/scale/tenants.md.
-  #   # Allowed: a topic prefix such as site1/ or users/%u/.
+  #   # receive. %u stands for the username and %c for the client ID. See docs/scale/tenants.md. Allowed: a
+  #   # topic prefix such as site1/ or users/%u/.
   #   mount_point: ""
   #   # Match ACL rules against topics that include the mount point, as Mosquitto does.
   #   mount_point_in_acl: false
@@ -194,8 +193,7 @@ listeners:
   #     old_devices: false
   #     # Maximum amount of data in each TLS record sent to a client (tls and wss only), for devices with
   #     # small buffers that cannot ask for a limit. By default it is 16KiB, or less if the client asks. See
-  #     # docs/guides/tls.md. Allowed: a size from 256B to 16KiB, such as 64KiB or 1MiB, or
-  #     # default.
+  #     # docs/guides/tls.md. Allowed: a size from 256B to 16KiB, such as 64KiB or 1MiB, or default.
   #     maximum_record_size: default
   #     # Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that
   #     # do not use ALPN are always accepted. Default: mqtt. Allowed: protocol names of 1 to 255 bytes, or *.
@@ -211,8 +209,8 @@ listeners:
   #     # Accept a certificate only if the user database has a user with its identity, so that deleting the
   #     # user locks the certificate out.
   #     require_user: false
-  #     # Field of the client certificate's subject that names the client's tenant. See
-  #     # docs/scale/tenants.md. Allowed: organization, organizational_unit or common_name.
+  #     # Field of the client certificate's subject that names the client's tenant. See docs/scale/tenants.md.
+  #     # Allowed: organization, organizational_unit or common_name.
   #     tenant_from: ""
   #     # Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients
   #     # then cannot resume TLS sessions after a restart or failover. See docs/scale/sizing.md.
@@ -321,15 +319,13 @@ access:
   # For example, %u requires the client ID to equal the username, and %u:* requires it to start with the
   # username and a colon, which prevents one user from taking over another user's client ID. IDs assigned by
   # the broker start with capabilities.assigned_client_id_prefix and might not match. Default: any client ID
-  # is allowed. See docs/guides/users.md. Allowed: a pattern such as %u:*, with * only at the
-  # end.
+  # is allowed. See docs/guides/users.md. Allowed: a pattern such as %u:*, with * only at the end.
   #client_ids: ""
   # Ledger file with users and ACL rules in YAML or JSON, in the format of comqtt and mochi. It is checked
   # after password_file and acl_file. The file is reloaded automatically within seconds of a change, and on a
   # configuration reload.
   #ledger_file: ""
-  # Order in which the authentication and authorization backends are checked. See
-  # docs/guides/users.md.
+  # Order in which the authentication and authorization backends are checked. See docs/guides/users.md.
   order:
     # Backends used for authentication, in order. Backends that are not listed are skipped. Default: all.
     # Allowed: jwt, password_file, user_database, ledger_file, postgresql, mysql, redis, http, ldap or none.
@@ -342,9 +338,9 @@ access:
     otherwise: deny
   # Random secret of at least 16 characters. If set, successful password checks are cached in the store, so
   # passwords do not have to be hashed again after a restart. A cluster needs no key for a failover. Store it
-  # separately from the data directory and its backups. See docs/scale/sizing.md. The value is never
-  # logged or displayed. Allowed: a string; set either remember_key or remember_key_file, not both, and
-  # neither with remember_key_env.
+  # separately from the data directory and its backups. See docs/scale/sizing.md. The value is never logged or
+  # displayed. Allowed: a string; set either remember_key or remember_key_file, not both, and neither with
+  # remember_key_env.
   #remember_key: ""
   # File that contains the value of remember_key on a single line.
   #remember_key_file: ""
@@ -462,8 +458,8 @@ access:
   # Authentication and authorization with Redis. See docs/guides/databases.md.
   redis:
     # Redis URL, such as redis://user:password@host:6379/0. The schemes rediss:// and unix:// are also
-    # supported. For Redis Cluster and Sentinel, see docs/guides/databases.md. The value is never
-    # logged or displayed. Allowed: a string; set either url or url_file, not both, and neither with url_env.
+    # supported. For Redis Cluster and Sentinel, see docs/guides/databases.md. The value is never logged or
+    # displayed. Allowed: a string; set either url or url_file, not both, and neither with url_env.
     #url: ""
     # File that contains the value of url on a single line.
     #url_file: ""
@@ -543,9 +539,8 @@ access:
     # MQTT rules. If false, wildcard subscriptions are refused.
     wildcards: false
     # With format: emqx, the request parameters. Values can contain ${username}, ${password}, ${clientid},
-    # ${peerhost}, ${topic}, ${action} and the other placeholders listed in
-    # docs/guides/databases.md. Default: these placeholders, each under its own name. Allowed:
-    # parameters such as user=${username}.
+    # ${peerhost}, ${topic}, ${action} and the other placeholders listed in docs/guides/databases.md. Default:
+    # these placeholders, each under its own name. Allowed: parameters such as user=${username}.
     #parameters: []
     # With format: emqx, the parameters sent to rights_url. Default: the same as parameters. Allowed:
     # parameters such as topic=${topic}, or none.
@@ -863,7 +858,8 @@ admin:
     # Maximum duration of a dashboard login. Changes to a user's groups take effect at the next login.
     # Allowed: a duration from 1m to 7d, such as 10s, 5m or 1h30m, in whole seconds.
     session_lifetime: 8h
-  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/accounts.md.
+  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See
+  # docs/guides/accounts.md.
   trusted_headers:
     # Accept the user and groups that a proxy reports. The proxy must overwrite or remove both headers in
     # every request.
@@ -1189,8 +1185,8 @@ store:
   durability: fsync
   # How long the PUBACK for a QoS 1 message may wait, if its client has been silent for as long, so that
   # devices share their syncs. With 1s, an SD card wears much less, and the guarantees stay the same.
-  # Deliveries do not wait. See docs/concepts/durability.md. Allowed: a duration from 0s to 2s, such as 10s, 5m
-  # or 1h30m.
+  # Deliveries do not wait. See docs/concepts/durability.md. Allowed: a duration from 0s to 2s, such as 10s,
+  # 5m or 1h30m.
   sync_delay: 0s
   # Report the applicable durability level to MQTT 5.0 clients, in the CONNACK user property durability.
   announce_durability: false
@@ -1206,9 +1202,9 @@ store:
     #   # Durability level for messages on these topics. Allowed: fsync, os or none.
     #   durability: fsync
   # URL of the Redis server (redis engine only), such as redis://user:password@localhost:6379/0. The schemes
-  # rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see
-  # docs/guides/databases.md. The value is never logged or displayed. Allowed: a string; set either
-  # redis_url or redis_url_file, not both, and neither with redis_url_env.
+  # rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/guides/databases.md.
+  # The value is never logged or displayed. Allowed: a string; set either redis_url or redis_url_file, not
+  # both, and neither with redis_url_env.
   #redis_url: ""
   # File that contains the value of redis_url on a single line.
   #redis_url_file: ""
@@ -1793,8 +1789,8 @@ sparkplug: false
   #     # RocketMQ namespace of the topics, if namespaces are in use.
   #     namespace: ""
   #     # RocketMQ topic, of type FIFO or NORMAL. It must already exist. It can contain placeholders such as
-  #     # ${topic[0]}; slashes are replaced with hyphens. See docs/reference/bridge-targets.md. Allowed: a name
-  #     # such as mqtt.
+  #     # ${topic[0]}; slashes are replaced with hyphens. See docs/reference/bridge-targets.md. Allowed: a
+  #     # name such as mqtt.
   #     topic: mqtt
   #     # Message group. Messages in the same group stay in order. It can contain placeholders. Allowed: a
   #     # string such as ${client_id}.
@@ -1962,8 +1958,8 @@ sparkplug: false
   #     # without $; do not also set url or url_file.
   #     url_env: ""
   #     # SQL statement to execute for each message. Placeholders in ${} are passed as bound parameters. See
-  #     # docs/reference/bridge-targets.md. Allowed: a statement such as INSERT INTO readings (at, topic, value)
-  #     # VALUES (${at}, ${topic}, ${payload}).
+  #     # docs/reference/bridge-targets.md. Allowed: a statement such as INSERT INTO readings (at, topic,
+  #     # value) VALUES (${at}, ${topic}, ${payload}).
   #     statement: ""
   #     # Maximum number of rows per transaction. Allowed: an integer from 1 to 65535.
   #     batch_size: 1000
@@ -2281,8 +2277,8 @@ alarms:
     # are sent. Allowed: an http or https URL.
     #url: ""
     # Template for the request body, for services such as ntfy, Teams and Discord (see
-    # docs/guides/monitoring.md). Default: JSON with the fields text, broker and alarms. Allowed: up to
-    # 1500 bytes of JSON or plain text with ${text}, ${title} or ${broker}; in JSON, put them inside strings.
+    # docs/guides/monitoring.md). Default: JSON with the fields text, broker and alarms. Allowed: up to 1500
+    # bytes of JSON or plain text with ${text}, ${title} or ${broker}; in JSON, put them inside strings.
     #body: ""
     # Secret used to sign each notification, so that the receiver can verify the sender. The value is never
     # logged or displayed. Allowed: a string; set either secret or secret_file, not both, and neither with
