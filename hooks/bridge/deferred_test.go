@@ -122,7 +122,7 @@ func (h *refusalHistory) setBroken(is bool, destinations ...string) {
 	})
 }
 
-// settle lets a minute pass, or longer for poison messages, and checks the promise of docs/dev/algorithms.md.
+// settle lets a minute pass, or longer for poison messages, and checks the promise of package waiting.
 func (h *refusalHistory) settle() {
 	h.t.Helper()
 	if pass(time.Minute); h.hasFailures {

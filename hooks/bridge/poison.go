@@ -17,8 +17,7 @@ import (
 //   - It recalls all in-flight messages, and picks the first suspect (handleRecall).
 //   - It sends the suspect alone for half of RefusedOptions.Tries (investigate).
 //   - It sends later messages as probes, one at a time, until the target accepts one (findProbe). Messages of
-//     other clients are tried first, because they may overtake the suspect. The manual calls a
-//     successful probe a witness.
+//     other clients are tried first, because they may overtake the suspect.
 //   - After a successful probe, it retries the suspect for the remaining attempts. If these also fail, the
 //     suspect is a poison message and is dead-lettered (markPoison).
 //

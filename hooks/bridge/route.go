@@ -45,7 +45,8 @@ func Marked(user []packets.UserProperty, mark string) []packets.UserProperty {
 }
 
 // hopLimit returns the function that skips the outbound messages beyond Options.Hops, or nil. Between brokers the limit
-// prevents loops, and those brokers may log in to each other as a tenant.
+// prevents loops, and those brokers may log in to each other as a tenant. So a broker target also counts the hops that a
+// tenant's client claims, and other targets count from that client.
 func (b *Bridge) hopLimit(o *Options) func(*packets.Publish, *mqtt.Collected) bool {
 	limit := o.Hops
 	if limit == 0 {

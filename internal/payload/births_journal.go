@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// BirthStore persists the records of Births. docs/concepts/durability.md describes them.
+// BirthStore persists the records of Births. docs/dev/store-format.md describes them.
 type BirthStore interface {
 	// Load calls f for each record, in the order of their keys. value is valid until f returns.
 	Load(f func(key string, value []byte)) error

@@ -61,19 +61,34 @@ type Reason string
 // Error returns the label.
 func (r Reason) Error() string { return "the connection cannot be resumed: " + string(r) }
 
-// The reasons, which docs/scale/cluster.md explains.
+// The values of Reason.
 const (
-	ClientLeft     Reason = "client_left"
-	PartialPacket  Reason = "partial_packet"
-	Unrecorded     Reason = "unrecorded"
-	NoLeader       Reason = "no_leader"
-	OldLeader      Reason = "old_leader"
-	OtherCluster   Reason = "other_cluster"
+	// ClientLeft means that the client has closed the connection.
+	ClientLeft Reason = "client_left"
+	// PartialPacket means that the client has received only part of a packet, or has not read its data in time.
+	PartialPacket Reason = "partial_packet"
+	// Unrecorded means that the node has no copy of an unanswered packet, because that exceeded its limits on memory.
+	Unrecorded Reason = "unrecorded"
+	// NoLeader means that no leader has resumed the connection in time.
+	NoLeader Reason = "no_leader"
+	// OldLeader means that the next leader runs a release that cannot resume connections.
+	OldLeader Reason = "old_leader"
+	// OtherCluster means that the cluster was restored from a backup, or forced.
+	OtherCluster Reason = "other_cluster"
+	// SessionChanged means that the session was taken over, disconnected or deleted, that its queue has dropped a QoS 1
+	// or 2 message, or that the leader has stopped waiting for it. It also covers a lost link to a leader that is still
+	// serving, and a data node that has recently been unable to write.
 	SessionChanged Reason = "session_changed"
-	NotEligible    Reason = "not_eligible"
-	Refused        Reason = "refused"
-	Evicted        Reason = "evicted"
-	Unstored       Reason = "retained_not_stored"
+	// NotEligible means that the next leader's settings do not allow it, or that the client subscribes to $SYS, or is a
+	// consumer group's worker with an unacknowledged QoS 1 message.
+	NotEligible Reason = "not_eligible"
+	// Refused means that the login is refused, or that the node's listener does not match the leader's.
+	Refused Reason = "refused"
+	// Evicted means that the node is draining, or has lost the listener.
+	Evicted Reason = "evicted"
+	// Unstored means that the client has published a retained message with QoS 0 that may be lost with the leader. A
+	// reconnect lets it publish its state again.
+	Unstored Reason = "retained_not_stored"
 )
 
 // Reasons lists all reasons.

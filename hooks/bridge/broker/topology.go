@@ -15,7 +15,8 @@ import (
 
 // A separate broker needs the values that were sent to another address, and a node of the same cluster must not get them
 // again. Both may have a session. But only a cluster closes one connection when it accepts another with the same client ID
-// [MQTT-3.1.4-3], so the bridge tries that once, and stores the result.
+// [MQTT-3.1.4-3], so the bridge tries that once, and stores the result. A cluster logs that as a takeover, and the QoS 0
+// messages that a separate broker has queued at the other address can be lost.
 
 // topology is how a bridge's addresses are related, or "" if that is unknown. It is stored.
 type topology string

@@ -8,10 +8,13 @@ import (
 
 // property is a set of facts about how a setting is changed and shared. A setting declares them in its table of keys, and
 // inherits those of its section.
+//
+// A setting needs a restart if its data or file is in use for the whole run, if other nodes identify this one by it, if it
+// changes what the topics of existing subscriptions mean, or if it replaces the listener on which a reload is requested.
 type property uint16
 
 const (
-	restart        property = 1 << iota // a reload does not apply it; docs/guides/configuration.md gives the reasons
+	restart        property = 1 << iota // a reload does not apply it
 	gatewayRestart                      // a follower or an edge node restarts in place to apply it
 	changeable                          // run-time changes can affect it
 	editable                            // "config set" accepts it, unless it names a file or a variable, or needs a restart

@@ -1,9 +1,23 @@
 // Package waiting decides when a bridge retries the messages that its target has refused, and which of them become dead
-// letters. It is a state machine without locks, clocks or I/O. docs/dev/algorithms.md has the promise.
+// letters. It is a state machine without locks, clocks or I/O.
 //
 // A destination with a refused message has a line, which its later messages join. A closed line is tested with one message
 // at a time: its oldest ones, and then the newest. The first that is accepted opens it, and it is then sent in order. If
 // that message was not the oldest, it is the proof that the destination works, and earlier ones that are refused again are dead.
+//
+// Together with deferred.go in package bridge, it promises the following, which TestRefusalHistories checks:
+//
+//   - Loss: a message arrives, stays queued, or is dead-lettered. A valid one is dead-lettered only if a later one for its
+//     destination arrived before the bridge had heard of one of its refusals: the destination was repaired among the
+//     messages in flight, or broke again right after a repair.
+//   - Order and repeats: the last arrivals of a destination's messages are in order. Without a restart or a poison
+//     message, only a message that was accepted early arrives twice.
+//   - Recovery: a minute after a repair, a valid message waits only if it has Tries bad ones before it, and a bad one is
+//     the newest.
+//   - Load: about 100 scheduled retries are refused in five seconds, and destinations take turns. Outside an outage, each
+//     of a destination's first Tries messages causes an extra retry, so that a lone bad message causes no pause.
+//   - Status: the bridge is degraded and names a refusal if, and only if, messages wait. A waiting message has no
+//     outcome, counts in a purge, and delays Barrier.
 package waiting
 
 import (

@@ -16,7 +16,7 @@ import (
 
 const (
 	// A channel sends one notification per notificationPeriod, with a burst of notificationBurst after a quiet time.
-	// docs/guides/monitoring.md compares the result with the quotas of common receivers.
+	// docs/guides/monitoring.md states these limits.
 	notificationPeriod = time.Minute
 	notificationBurst  = 10
 
