@@ -82,8 +82,9 @@ paho-cluster: ## run it against a cluster, through an edge node: make paho-clust
 sparkplug: ## run the tester of the Eclipse Sparkplug TCK: make sparkplug DIR=checkout
 	GO=$(GO) scripts/sparkplug.sh "$(DIR)"
 
-conformance: ## write docs/dev/conformance.md from the tags in the tests, before a release
-	$(GO) run ./test/conformance/gen
+conformance: ## write bin/conformance.md from the tags in the tests
+	mkdir -p bin
+	$(GO) run ./test/conformance/gen > bin/conformance.md
 
 config-docs: ## write the generated parts of docs/ about the configuration and the commands
 	$(GO) run ./cmd/linnet/internal/config/gen

@@ -38,6 +38,8 @@ jobs:
           cache: false
       - name: Build
         run: scripts/dist.sh -r "$GITHUB_REF_NAME"
+      - name: Add the conformance report
+        run: make conformance && mv bin/conformance.md bin/dist
       - name: Render the chart
         run: helm template --kube-version 1.27.0 bin/dist/linnet-*.tgz
       - uses: actions/upload-artifact@v6

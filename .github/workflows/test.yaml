@@ -108,9 +108,6 @@ jobs:
         with:
           name: checks
       - run: .ci/run checks
-      - name: Check that the conformance page of a release is current
-        if: github.ref_type == 'tag'
-        run: make conformance && git diff --exit-code -- docs/dev/conformance.md
 
   # The audit does not require this job, because a new advisory would block unrelated changes. A release does.
   vulnerabilities:

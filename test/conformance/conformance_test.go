@@ -9,10 +9,6 @@ import (
 	"testing/fstest"
 )
 
-// openAllowed lets statements without a test pass while the broker is young.
-// Set it to false once docs/dev/conformance.md shows no OPEN line.
-const openAllowed = false
-
 const repository = "../.."
 
 func check(t *testing.T) []Result {
@@ -32,11 +28,8 @@ func TestNoStatementIsOpen(t *testing.T) {
 			open = append(open, r.ID)
 		}
 	}
-	if len(open) > 0 && !openAllowed {
+	if len(open) > 0 {
 		t.Errorf("%d statements have no test: %s", len(open), strings.Join(open, " "))
-	}
-	if len(open) == 0 && openAllowed {
-		t.Error("every statement has a test: set openAllowed to false so that it stays so")
 	}
 }
 
@@ -199,7 +192,7 @@ func TestJoinCoversTwins(t *testing.T) {
 	}
 	page := string(Report(results))
 	for _, want := range []string{
-		"| MQTT311-1.1.1-1 |  | [p.TestA](../../p/p_test.go) |",
+		"| MQTT311-1.1.1-1 |  | p.TestA |",
 		"| MQTT-1.1.1-2 |  | **OPEN** |",
 		"| MQTT-1.1.1-3 |  | client's duty: theirs |",
 		"| 5.0 | 3 | 1 | 1 | 1 | 0 |",

@@ -67,8 +67,7 @@ func testsOf(s Statement, tags Tags) []Test {
 // shownTests bounds how many tests a line of the table names.
 const shownTests = 3
 
-// Report writes the results as the Markdown page docs/dev/conformance.md. Equal
-// results give equal bytes.
+// Report writes the results as a Markdown page. Equal results give equal bytes.
 func Report(results []Result) []byte {
 	var b strings.Builder
 	b.WriteString(`<!-- Written by "make conformance". Do not edit: change the tests or test/conformance/statements.tsv. -->
@@ -142,7 +141,7 @@ func testList(tests []Test) string {
 			names = append(names, fmt.Sprintf("%d more", len(tests)-shownTests))
 			break
 		}
-		names = append(names, fmt.Sprintf("[%s.%s](../../%s)", path.Base(path.Dir(t.File)), t.Name, t.File))
+		names = append(names, fmt.Sprintf("%s.%s", path.Base(path.Dir(t.File)), t.Name))
 	}
 	return strings.Join(names, ", ")
 }

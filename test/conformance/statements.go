@@ -1,6 +1,6 @@
 // Package conformance tracks test coverage of the numbered normative statements of MQTT 5.0 and MQTT 3.1.1,
 // and of the rules of MQTT 3.1. It finds the tests that are tagged with their numbers and generates
-// docs/dev/conformance.md, which lists the tests of each statement, the statements that only bind clients,
+// a report, which lists the tests of each statement, the statements that only bind clients,
 // and those that are not covered.
 //
 // It only reads source files and does not depend on the broker. It is used by test/conformance/gen and its
