@@ -69,7 +69,7 @@ func TestManualSearch(t *testing.T) {
 	}
 }
 
-// A line of the file has a question, and the pages that answer it. As the manual changes, a few may drop out of the
+// A line of the file has a question, and the pages or sections that answer it. As the manual changes, a few pages may drop out of the
 // first five results.
 func TestManualAnswersQuestions(t *testing.T) {
 	t.Parallel()
@@ -86,14 +86,22 @@ func TestManualAnswersQuestions(t *testing.T) {
 		found := strings.Fields(p.until("results for "+question, `{
 			document.querySelector('header input').value = `+quote(question)+`;
 			dispatchEvent(new Event('input'));
-			return [...document.querySelectorAll('#results a')].slice(0, 5).map((a) => a.getAttribute('href').split('.html')[0]).join(' ') || 'nothing';
+			return [...document.querySelectorAll('#results a')].slice(0, 5).map((a) => a.getAttribute('href').replace('.html', '')).join(' ') || 'nothing';
 		}`))
-		if !slices.ContainsFunc(strings.Fields(pages), func(page string) bool { return slices.Contains(found, page) }) {
+		wanted := strings.Fields(pages)
+		switch {
+		case slices.ContainsFunc(found, func(section string) bool {
+			page, _, _ := strings.Cut(section, "#")
+			return slices.Contains(wanted, section) || slices.Contains(wanted, page)
+		}):
+		case strings.Contains(pages, "#"): // a question that names sections must be answered
+			t.Errorf("%s finds %v, want one of %v", question, found, wanted)
+		default:
 			missed = append(missed, fmt.Sprint(question, " finds ", found))
 		}
 	}
-	if 20*len(missed) > 3*len(lines) {
-		t.Errorf("%d of %d questions are not answered, want at most 3 in 20:\n%s", len(missed), len(lines), strings.Join(missed, "\n"))
+	if 10*len(missed) > len(lines) {
+		t.Errorf("%d of %d questions are not answered, want at most 2 in 20:\n%s", len(missed), len(lines), strings.Join(missed, "\n"))
 	}
 }
 

@@ -35,7 +35,8 @@
     | lwt testament will | lost lose drop missing | refuse reject deny | expire expiry ttl expiration | throttle rate | monitor metric statistics | boot autostart startup systemd
     | debug troubleshoot diagnose verbose | migrate migration import convert | bridge forward | send publish | show list see view | disable off | performance benchmark throughput speed
     | ha failover availability | forgot forgotten reset recover | rotate rotation | renew renewal | revoke revocation | tenant tenancy multitenancy customer | sso oidc oauth
-    | change set edit | broken corrupt damaged | schedule delay | duplicate twice | token key | big large size | bulk import`.split('|').map((group) => wordsOf(group).map(stem));
+    | change set edit | broken corrupt damaged | schedule delay | duplicate twice | token key | big large size | bulk import
+    | priority prioritize urgent | silent quiet inactive | firmware ota | response reply`.split('|').map((group) => wordsOf(group).map(stem));
 
   /** @type {Record<string, number>} A guide answers more questions than a row of a table does. */
   const kindWeights = { guides: 1.2, concepts: 1.15, start: 1.1, scale: 1.05, migrate: 0.95, benchmarks: 0.9, row: 0.85 };
