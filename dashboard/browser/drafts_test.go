@@ -184,6 +184,7 @@ func TestTimeFieldsAcceptWhatIsPrinted(t *testing.T) {
 		`format.date('2027-01-04T21:00:05Z')`:       "2027-01-04T21:00:05Z",
 		`format.moment('2020-01-04T21:00:05Z')`:     "2020-01-04T21:00:00Z",
 		`format.duration(2 * 86400) + ' ago'`:       "172800s",
+		`format.duration(1200 * 86400) + ' ago'`:    "103680000s",
 		`'1h30m'`:                                   "5400s",
 		`'2027-02-30'`:                              "invalid",
 		`'2027-01-04 25:00'`:                        "invalid",

@@ -1,7 +1,7 @@
 // Lists of names and values.
 
 import { h, put } from './dom.js';
-import { count, visible } from './format.js';
+import { count, localTimes, visible } from './format.js';
 import { toClient } from './route.js';
 
 /** @typedef {[string, import('./dom.js').Child] | false | undefined} Fact */
@@ -48,8 +48,8 @@ export function clientLink(id, connected) {
  * @param {API.Client} c
  */
 export function statusText({ problem, connected, disconnect_reason: reason }) {
-  if (problem) return visible(problem.topic ? `${problem.text} (${problem.topic})` : problem.text);
-  return connected ? '' : `offline${reason ? `: ${visible(reason)}` : ''}`;
+  if (problem) return visible(localTimes(problem.text) + (problem.topic ? ` (${problem.topic})` : ''));
+  return connected ? '' : `offline${reason ? `: ${visible(localTimes(reason))}` : ''}`;
 }
 
 /**

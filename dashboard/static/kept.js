@@ -33,6 +33,7 @@ function periodFields(changed) {
     custom,
     read: () => (custom.hidden ? { from: select.value, to: '' } : { from: from.value, to: to.value }),
     problem: () => (custom.hidden ? '' : from.input.validationMessage || to.input.validationMessage),
+    isEmpty: () => !custom.hidden && to.time <= from.time,
     /** Selects the shortest period that includes a time. @param {string} time */
     include(time) { select.selectedIndex = periods.findIndex(([, , hours]) => now() - Date.parse(time) < hours * 3_600_000); },
   };
@@ -110,6 +111,7 @@ export function keptOf(filter, signal, admin, choose, onLatest, plotted, onField
     pages.update(page.next, '');
     if (curve) showCurve(curve);
     else say(state, page.messages.length > 0 ? 'Newest first.' : 'No messages in this period.');
+    if (page.messages.length === 0 && period.isEmpty()) say(state, 'The period is empty, because To is not after From. For a whole day, enter the next date in To.');
   }
 
   /** @param {API.Curve} curve */

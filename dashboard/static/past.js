@@ -4,7 +4,7 @@ import { every, get } from './api.js';
 import { describeChange } from './audit.js';
 import { h, say } from './dom.js';
 import { clientLink } from './facts.js';
-import { ago, alarmText, count, date, duration, visible } from './format.js';
+import { ago, alarmText, count, date, duration, localTimes, visible } from './format.js';
 import { to } from './route.js';
 import { Table } from './table.js';
 
@@ -65,7 +65,7 @@ export function pastList(kind, { signal, rows, search = '', onSearch }) {
 const when = (title, time) => ({ title, kind: 'word', text: (r) => ago(time(r)), draw: (r) => h('time', { datetime: time(r), title: date(time(r)) }, ago(time(r))) });
 
 /** @param {API.ReasonStats} r */
-export const reasonText = (r) => visible(r.reason || 'the client disconnected');
+export const reasonText = (r) => visible(localTimes(r.reason || 'the client disconnected'));
 
 /**
  * A short label that links to the client's page. Without a client ID there is no such page.

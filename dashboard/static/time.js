@@ -13,7 +13,7 @@ const units = { ms: 0.001, s: 1, m: 60, min: 60, h: 3600, d: 86400, w: 7 * 86400
  */
 function parseDuration(text) {
   let seconds = 0;
-  const rest = text.replace(/^in | ago$/g, '').replace(/(\d+(?:\.\d+)?) ?([a-z]+) ?/g, (_, n, unit) => {
+  const rest = text.replace(/^in | ago$|,(?=\d{3} ?d)/g, '').replace(/(\d+(?:\.\d+)?) ?([a-z]+) ?/g, (_, n, unit) => {
     seconds += n * (units[unit] ?? NaN);
     return '';
   });
@@ -53,8 +53,8 @@ export class TimeField {
     if (text === this.exact.text || text === '') return text && this.exact.value;
     const seconds = parseDuration(text);
     if (Number.isNaN(seconds)) return parseTime(text);
-    if (this.direction === 'past' && seconds > 0) return /^\d+[smhd]$/.test(text) ? text : `${seconds}s`;
-    return new Date(now() + 1000 * seconds).toJSON() ?? '';
+    if (this.direction === 'past' && seconds > 0 && !text.startsWith('in ')) return /^\d+[smhd]$/.test(text) ? text : `${seconds}s`;
+    return new Date(now() + (text.endsWith(' ago') ? -1000 : 1000) * seconds).toJSON() ?? '';
   }
 
   /** @param {string} value a timestamp, or text as the user would enter it */
@@ -63,6 +63,12 @@ export class TimeField {
     this.input.value = isTimestamp ? date(value) : value;
     this.exact = isTimestamp ? { text: this.input.value, value } : { text: '', value: '' };
     this.check();
+  }
+
+  /** The value in milliseconds since 1970, or NaN. */
+  get time() {
+    const { value } = this;
+    return /^\d{4}-/.test(value) ? Date.parse(value) : now() - 1000 * parseDuration(value || '?');
   }
 
   check() {

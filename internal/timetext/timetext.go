@@ -3,6 +3,7 @@
 package timetext
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -45,25 +46,63 @@ func Parse(text string, loc *time.Location) (t time.Time, ok bool) {
 	return time.Time{}, false
 }
 
-// Past reads a time in the zone of now, or a duration before now.
+// Past reads a time in the zone of now, or a duration before now. A time without a date is today.
 func Past(text string, now time.Time) (time.Time, error) { return relative(text, now, -1) }
 
-// Future reads a time in the zone of now, or a duration after now.
+// Future is like Past, but a duration is after now unless it ends with "ago".
 func Future(text string, now time.Time) (time.Time, error) { return relative(text, now, 1) }
 
 func relative(text string, now time.Time, sign time.Duration) (time.Time, error) {
-	if d, ok := duration.Parse(text); ok {
-		return now.Add(sign * d), nil
+	if d, stated, ok := parseSpan(text); ok {
+		return now.Add(cmp.Or(stated, sign) * d), nil
 	}
-	if t, ok := Parse(text, now.Location()); ok {
+	if t, ok := parseOn(text, now); ok {
 		return t, nil
 	}
 	return time.Time{}, fmt.Errorf("%.60q is not a valid time; use %s", text, Forms)
 }
 
-// Portable converts a local time to RFC 3339 in UTC, for a host in another zone. It returns any other text unchanged.
+// parseOn is like Parse in the zone of day, whose date it adds to a time that has none.
+func parseOn(text string, day time.Time) (t time.Time, ok bool) {
+	if t, ok = Parse(text, day.Location()); ok || !strings.Contains(text, ":") {
+		return t, ok
+	}
+	return Parse(day.Format(time.DateOnly)+" "+strings.TrimSpace(text), day.Location())
+}
+
+// spaced matches a duration as the dashboard prints it, such as "1,200 d 3 h".
+var spaced = regexp.MustCompile(`^(\d{1,3}(,\d{3})+ ?d ?)?([\d.]+ ?[a-zµ]+ ?)*$`)
+
+// compact turns such a duration into one that package duration reads.
+var compact = strings.NewReplacer(" ", "", ",", "", "min", "m")
+
+// parseSpan reads "now", or a duration. sign is -1 for "2 min ago", 1 for "in 2 min", and 0 if the text has no direction.
+func parseSpan(text string) (d, sign time.Duration, ok bool) {
+	if text = strings.TrimSpace(text); text == "now" {
+		return 0, 0, true
+	}
+	if rest, found := strings.CutSuffix(text, " ago"); found {
+		text, sign = rest, -1
+	} else if rest, found := strings.CutPrefix(text, "in "); found {
+		text, sign = rest, 1
+	}
+	if spaced.MatchString(text) {
+		text = compact.Replace(text)
+	}
+	d, ok = duration.Parse(text)
+	return d, sign, ok
+}
+
+// Portable converts what Past accepts for a host in another zone: to a plain duration, which that host subtracts from its
+// own clock, or to RFC 3339 in UTC. It returns any other text unchanged.
 func Portable(text string) string {
-	if t, ok := Parse(text, time.Local); ok {
+	if _, isPlain := duration.Parse(text); isPlain {
+		return text
+	}
+	if d, sign, ok := parseSpan(text); ok && d > 0 && sign <= 0 {
+		return d.String()
+	}
+	if t, err := Past(text, time.Now()); err == nil {
 		return t.UTC().Format(time.RFC3339Nano)
 	}
 	return text

@@ -16,6 +16,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
+	"github.com/linnetmq/linnet/internal/timetext"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -117,7 +118,7 @@ func alarmCells(a *apitypes.Alarm) []string {
 	if !a.MutedUntil.IsZero() {
 		name += " (muted until " + a.MutedUntil.Local().Format("2006-01-02 15:04") + ")"
 	}
-	return []string{name, a.Subject, ago(&a.Since), joinSentences(a.Text, a.Help)}
+	return []string{name, a.Subject, ago(&a.Since), joinSentences(timetext.Localize(a.Text), a.Help)}
 }
 
 // joinSentences appends help to text as a new sentence. The name of the command stays in lower case.
@@ -132,7 +133,7 @@ func joinSentences(text, help string) string {
 }
 
 func pastAlarmCells(a *apitypes.Alarm) []string {
-	text := a.Text
+	text := timetext.Localize(a.Text)
 	if a.EndReason != "" {
 		text += " (" + a.EndReason + ")"
 	}

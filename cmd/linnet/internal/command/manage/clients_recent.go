@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
+	"github.com/linnetmq/linnet/internal/timetext"
 )
 
 // recentFlags add the clients that are not connected to "linnet clients".
@@ -49,7 +50,7 @@ var recentColumns = []string{"CLIENT", "USER", "STATE", "SINCE", "LAST MESSAGE",
 func (c *clientEntry) recentCells() []string {
 	common, details := c.cells(), c.problemText()
 	if !c.Connected {
-		details = cmp.Or(details, c.DisconnectReason)
+		details = cmp.Or(details, timetext.Localize(c.DisconnectReason))
 	}
 	return append(common[:4:4], ago(c.LastMessageAt), digits(c.Queued), c.Status, details)
 }
@@ -59,9 +60,9 @@ func (c *clientEntry) problemText() string {
 	case p == nil:
 		return ""
 	case p.Topic != "":
-		return p.Text + " (" + p.Topic + ")"
+		return timetext.Localize(p.Text) + " (" + p.Topic + ")"
 	default:
-		return p.Text
+		return timetext.Localize(p.Text)
 	}
 }
 

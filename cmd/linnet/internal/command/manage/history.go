@@ -82,7 +82,7 @@ func printConnectionLog(t *table, body json.RawMessage, asJSON bool) error {
 			case r.Reason == "":
 				r.Reason = "the client disconnected"
 			}
-			if err := t.row(raw, v.ClientID, r.Username, r.Remote, ago(&r.Last), strconv.FormatInt(r.Count, 10), r.Reason); err != nil {
+			if err := t.row(raw, v.ClientID, r.Username, r.Remote, ago(&r.Last), strconv.FormatInt(r.Count, 10), timetext.Localize(r.Reason)); err != nil {
 				return err
 			}
 			if asJSON {

@@ -11,12 +11,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/internal/timetext"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -58,6 +60,7 @@ func newExportHistory(std cli.Streams) *cobra.Command {
 			}
 			lines, err := printExport(std, body)
 			if err == nil && (lines == 0 || csv && lines == 1) {
+				explainEmptyPeriod(std, since, until)
 				explainEmptyHistory(ctx, std, api, cmp.Or(query.Get("filter"), "#"))
 			}
 			return err
@@ -81,6 +84,16 @@ func explainEmptyHistory(ctx context.Context, std cli.Streams, api *apiClient, f
 		}
 	}
 	cli.Eprintf(std.Err, "linnet: no message history records %q; see \"linnet history\" and \"linnet history add --help\"\n", filter)
+}
+
+// explainEmptyPeriod prints a hint if a period has no length, as with the same date for both ends.
+func explainEmptyPeriod(std cli.Streams, since, until string) {
+	now := time.Now()
+	from, errFrom := timetext.Past(since, now)
+	to, errTo := timetext.Past(until, now)
+	if errFrom == nil && errTo == nil && !to.After(from) {
+		cli.Eprintf(std.Err, "linnet: the period is empty, because --until is not after --since; for a whole day, give the next date as --until\n")
+	}
 }
 
 // printExport copies a response of unknown length to standard output, and closes it. It returns the number of lines.

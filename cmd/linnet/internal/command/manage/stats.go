@@ -40,9 +40,6 @@ func showObject(out io.Writer, asJSON bool, raw json.RawMessage) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		lines := []string{formatValue(fields[name])}
-		if slices.Contains(timeFields, name) || strings.HasSuffix(name, "_at") {
-			lines[0] = timetext.Localize(lines[0])
-		}
 		if inner, ok := fields[name].(map[string]any); ok {
 			lines = nil
 			for _, key := range slices.Sorted(maps.Keys(inner)) {
@@ -50,6 +47,9 @@ func showObject(out io.Writer, asJSON bool, raw json.RawMessage) error {
 			}
 		}
 		for _, line := range lines {
+			if slices.Contains(timeFields, name) || strings.HasSuffix(name, "_at") || name == "disconnect_reason" || name == "problem" {
+				line = timetext.Localize(line)
+			}
 			if _, err := fmt.Fprintf(out, "%-*s  %s\n", width, name, printable(line)); err != nil {
 				return err
 			}
