@@ -1,9 +1,12 @@
 package browser
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/packets"
@@ -65,8 +68,18 @@ func TestRolesForImportedAndSelectedUsers(t *testing.T) {
 	b, p := openUsers(t)
 	b.api("POST", "user-database/roles", `{"name":"sensors"}`, nil)
 	p.click("Import and export")
-	p.fill("Role for all users in the file", "sensors")
+	p.fill("Role for all users in the file", "sensor")
+	edited := p.importFile("edited.csv", "username\nann\n")
+	p.see("main", "Import failed")
+	if err := errors.Join(os.WriteFile(edited, []byte("username\nanna\n"), 0o600), os.Chtimes(edited, time.Time{}, time.Now().Add(time.Hour))); err != nil {
+		t.Fatal(err)
+	}
+	p.click("Import")
+	p.see("main", "edited.csv has changed")
 	p.importFile("users.csv", "username\nann\nbob\n")
+	p.see("main", "Import failed")
+	p.fill("Role for all users in the file", "sensors")
+	p.click("Import") // the error has kept the file
 	p.see("main", "Created 2 users")
 	b.expectStored("users/bob", "roles", "[map[name:sensors]]")
 	b.api("POST", "user-database/users", `{"username":"cem"}`, nil)

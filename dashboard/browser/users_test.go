@@ -59,15 +59,16 @@ func (p *tab) selectFirst(button string) {
 	p.until("no dialog", `!document.querySelector('dialog')`)
 }
 
-func (p *tab) importFile(name, text string) {
+func (p *tab) importFile(name, text string) (file string) {
 	p.t.Helper()
-	file := filepath.Join(p.t.TempDir(), name)
+	file = filepath.Join(p.t.TempDir(), name)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		p.t.Fatal(err)
 	}
 	p.click("Import and export")
 	p.run(chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), []string{file}))
 	p.click("Import")
+	return file
 }
 
 func TestUsersReadOnly(t *testing.T) {

@@ -71,15 +71,19 @@ export function transfer(signal) {
     const progress = h('progress', { 'aria-label': 'Import progress' });
     put(result, progress, ' Importing. Keep this browser tab open.');
     try {
+      await file.slice(0, 1).arrayBuffer().catch(() => { // a browser cannot read a file that was edited after it was selected
+        input.value = '';
+        throw new Error(`${visible(file.name)} has changed since you chose it. Choose it again.`);
+      });
       const { created, replaced, changes = [], warnings = [] } = await confirmEffects((headers) => upload(file, { ...headers, 'Content-Type': format.value }, query, progress));
       put(result, h('p', { class: 'good' }, dry ? `Nothing was changed. An import would create ${summary(created)}, and replace ${summary(replaced)}.`
         : `Created ${summary(created)}. Replaced ${summary(replaced)}.`),
       changes.map(({ change, users, examples }) => h('p', {}, `${counted(users, 'user')}, ${change}: ${visible(examples.join(', '))}${users > examples.length ? ', …' : ''}`)),
       warnings.map((text) => h('p', { class: 'warn' }, `Warning: ${visible(text)}`)));
+      if (!dry) input.value = '';
     } catch (err) {
       put(result, errorText(err));
     }
-    input.value = ''; // a browser cannot read a file that was edited after it was selected
     if (signal.aborted) notice(result.textContent ?? '');
   }
   return [

@@ -21,7 +21,10 @@ var labels = []struct{ text, label string }{
 	{"anonymous access", "Login required"},
 	{"not found in any authentication backend", "Unknown user"},
 	{"is disabled", "User disabled"},
+	{"may connect only with the client ID", "Wrong client ID"},
 	{"was revoked", "Revoked"},
+	{"the revocation list of", "TLS failed"}, // it can expire too
+	{`" expired at `, "User expired"},
 	{packets.ErrBadUsernameOrPassword.String(), "Wrong password"},
 	{packets.ErrAdministrativeAction.String(), "Closed by broker"},
 	{packets.ErrPacketTooLarge.String(), "Packet too large"},
