@@ -60,6 +60,25 @@ func TestListenerForDeviceWithoutPassword(t *testing.T) {
 	p.click("Save")
 	p.confirm("open_listener_added", "plain")
 	p.fill("Publish and subscribe to", "legacy/#")
+	b.api("POST", "user-database/groups", `{"name":"taken"}`, nil)
+	expectNoRole := func() {
+		t.Helper()
+		var roles struct{ Items []any }
+		if b.api("GET", "user-database/roles", "", &roles); len(roles.Items) > 0 {
+			t.Errorf("roles were left behind: %v", roles.Items)
+		}
+	}
+	p.click("Save")
+	p.see("dialog [data-effect]", "anonymous")
+	p.click("Cancel")
+	p.see("dialog", "Nothing was changed")
+	expectNoRole()
+	p.fill("Name of the new role and group", "taken")
+	p.click("Save")
+	p.confirm("anonymous_group_changed", "taken")
+	p.see("dialog", "exists")
+	expectNoRole()
+	p.fill("Name of the new role and group", "anonymous")
 	p.click("Save")
 	p.confirm("anonymous_group_changed", "anonymous")
 	p.see(".notices", "can use legacy/#")

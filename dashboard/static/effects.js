@@ -16,6 +16,9 @@ const questions = {
   resume: ['Start sending?', 'Continue'],
 };
 
+/** Whether a request of confirmEffects is the first, of which nothing is confirmed yet. @param {Record<string, string>} headers */
+export const isQuestion = (headers) => headers['Linnet-Confirm'] === 'effects';
+
 /**
  * Sends a change, and repeats it once its effects are confirmed. The broker asks again if they have grown in the meantime.
  * @template T

@@ -61,3 +61,6 @@ export const replace = (kind, { value, etag }) => send('PUT', pathOf(kind, nameO
 
 /** Deletes an entry, unless it was changed after it was read. @param {Kind} kind @param {Tagged} entry */
 export const remove = (kind, { value, etag }) => send('DELETE', entryPath(kind, nameOf(value)), { headers: { 'If-Match': etag } });
+
+/** Deletes an entry that the page has just created, without a question. @param {Kind} kind @param {string} name */
+export const discard = (kind, name) => request('DELETE', `api/v1/${entryPath(kind, name)}`);
