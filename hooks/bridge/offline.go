@@ -60,7 +60,7 @@ type queueControl struct {
 }
 
 func newQueueControl(b *Bridge, o *Options) *queueControl {
-	q := &queueControl{bridge: b, options: b.stats.refusals.resetOnShortcut(o.Queue), burst: o.QueueBurst, hops: o.Hops}
+	q := &queueControl{bridge: b, options: b.stats.countShortcuts(o.Queue), burst: o.QueueBurst, hops: o.Hops}
 	q.options.Skip = b.skipFunc(o)
 	t, ok := o.Target.(OfflineTarget)
 	if !ok {

@@ -140,8 +140,8 @@ func (b *Bridge) stopSaving(removed bool) {
 }
 
 func (b *Bridge) totalTraffic() *traffic {
-	earlier := &b.persister.earlier
-	return &traffic{earlier.Forwarded + b.stats.forwarded.Load(), earlier.Received + b.stats.received.Load()}
+	earlier, direct := &b.persister.earlier, b.stats.direct.Load()
+	return &traffic{earlier.Forwarded + b.stats.forwarded.Load() + direct, earlier.Received + b.stats.received.Load() + direct}
 }
 
 func (b *Bridge) currentState() storedState {

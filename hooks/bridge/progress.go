@@ -71,13 +71,14 @@ func (r *refusals) reset() {
 	}
 }
 
-// resetOnShortcut wraps o.Shortcut, so that a message that is delivered without being queued counts too.
-func (r *refusals) resetOnShortcut(o mqtt.CollectorOptions) mqtt.CollectorOptions {
+// countShortcuts wraps o.Shortcut, so that a message that is delivered without being queued counts too.
+func (s *stats) countShortcuts(o mqtt.CollectorOptions) mqtt.CollectorOptions {
 	if shortcut := o.Shortcut; shortcut != nil {
 		o.Shortcut = func(pk *packets.Publish, about *mqtt.Collected, publish func(*packets.Publish) error) bool {
 			done := shortcut(pk, about, publish)
 			if done {
-				r.reset()
+				s.direct.Add(1)
+				s.refusals.reset()
 			}
 			return done
 		}

@@ -71,6 +71,7 @@ type Status struct {
 // stats holds the counters behind Status.
 type stats struct {
 	forwarded, received, overrun, expired atomic.Int64
+	direct                                atomic.Int64 // messages that a Shortcut has published, which count as forwarded and received
 	inboundRejected                       atomic.Int64 // inbound messages that the broker rejected
 	offline                               atomic.Int64 // messages that were not queued because the target was disconnected
 	resent                                atomic.Int64 // dead letters that SendAgain has requeued
@@ -88,7 +89,8 @@ func (b *Bridge) Status() Status {
 	st := Status{Name: b.options.Name, Paused: b.paused, Dropped: map[string]int64{}, TotalDropped: map[string]int64{}}
 	b.mu.Unlock()
 	f := &b.stats
-	st.Forwarded, st.Received, st.Transfers = f.forwarded.Load(), f.received.Load(), f.transfers.Load()
+	direct := f.direct.Load()
+	st.Forwarded, st.Received, st.Transfers = f.forwarded.Load()+direct, f.received.Load()+direct, f.transfers.Load()
 	st.Looped, st.Loops = b.looped.list()
 	now := f.target.Snapshot()
 	st.Connected, st.Since, st.LastErrorAt = now.Reachable, now.Since, now.ErrAt
@@ -114,6 +116,9 @@ func (b *Bridge) Status() Status {
 		st.WaitingMaximum, st.WaitingBytesMaximum = info.QueuedMaximum, info.QueuedBytesMaximum
 	}
 	if c != nil {
+		if st.Paused { // what it has read ahead is held back too
+			st.UnderWay = min(st.UnderWay, int(c.outstanding.Load()))
+		}
 		st.EmptyPlaceholders = c.emptyPlaceholders()
 		st.Degraded = !st.Connected && c.queue.connected.Load()
 		if s := c.session.Load(); s != nil {

@@ -78,7 +78,6 @@ type state struct {
 	current atomic.Pointer[instance]
 	input   input
 	paused  atomic.Bool
-	direct  atomic.Int64 // messages that were published without waiting in the queue
 
 	ignored      routemark.Log // messages that were derived from the rule's own results
 	unreportedAt atomic.Pointer[time.Time]
@@ -238,8 +237,7 @@ func (h *Hook) Failures() []Failure { return h.current.Load().rule.failures.list
 
 // Status returns the state and counters of the rule's bridge.
 func (h Hook) Status() bridge.Status {
-	status, direct := h.Bridge.Status(), h.direct.Load()
-	status.Forwarded, status.Received = status.Forwarded+direct, status.Received+direct
+	status := h.Bridge.Status()
 	if queue := h.input.Load(); queue != nil {
 		s := queue.Status()
 		status.Waiting, status.WaitingBytes = status.Waiting+s.Waiting, status.WaitingBytes+s.WaitingBytes
@@ -347,9 +345,7 @@ func (h *Hook) shortcut(p *Publisher) func(*packets.Publish, *mqtt.Collected, fu
 		defer shortcutBuffers.Put(x)
 		describe(&x.message, pk, about)
 		done := !h.paused.Load() && p.fill(&x.packet, &x.message, x.topic[:0]) == nil && publish(&x.packet) == nil
-		if x.message.Payload, x.packet.Payload = nil, nil; done {
-			h.direct.Add(1)
-		}
+		x.message.Payload, x.packet.Payload = nil, nil
 		return done
 	}
 }

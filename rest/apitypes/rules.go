@@ -49,6 +49,8 @@ type Rule struct {
 	Paused         bool             `json:"paused,omitempty" doc:"Whether delivery to a target is paused, for example because its bridge is paused."`
 	Refusing       bool             `json:"refusing,omitempty" doc:"Whether a target is rejecting every message. last_error contains its response."`
 
+	TotalForwarded int64 `json:"total_forwarded,omitempty" doc:"Like forwarded, but the count survives a restart."`
+
 	Degraded     bool        `json:"degraded,omitempty" doc:"Whether connected is false only because some messages do not get through, as for a refused destination."`
 	MissingTable string      `json:"missing_table,omitempty" doc:"A lookup table that has not loaded yet. The rule's messages are queued until it has."`
 	Queues       []RuleQueue `json:"queues,omitempty" doc:"The rule's queues that have messages or dead letters."`

@@ -45,7 +45,7 @@ func (r *Rule) State(h *rules.Hook) apitypes.Rule {
 		Forwarded: sent.Forwarded, Waiting: sent.Waiting, WaitingMaximum: sent.WaitingMaximum, Oldest: sent.Oldest, Dropped: sent.TotalDropped,
 		Connected: sent.Connected, Paused: sent.Paused, Refusing: sent.Refusing, LastError: sent.LastError, LastErrorAt: sent.LastErrorAt, Recent: []apitypes.RuleOutcome{},
 	}
-	one.Looped, one.Degraded, one.MissingTable = Looped(sent.Looped), sent.Degraded, h.MissingTable()
+	one.Looped, one.Degraded, one.MissingTable, one.TotalForwarded = Looped(sent.Looped), sent.Degraded, h.MissingTable(), sent.TotalForwarded
 	if f := decided.Failure; f != nil {
 		one.Failure, one.FailureAt = f.Topic+": "+f.Err.Error(), f.At
 	}

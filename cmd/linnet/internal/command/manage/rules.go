@@ -47,7 +47,7 @@ func newListRules(std cli.Streams, use, short string) *cobra.Command {
 			t := newTable(std.Out, f.json, "RULE", "MATCHED", "PASSED", "FAILED", "FORWARDED", "QUEUED", "KEYS", "LIMITED", "FAILURE").ifEmpty(std.Err, "no running rules; see linnet rules add --help")
 			for i := range list {
 				r := &list[i]
-				err := t.row(r, r.Name, digits(r.Matched), digits(r.Passed), digits(r.Failed), digits(r.Forwarded), digits(r.Waiting),
+				err := t.row(r, r.Name, digits(r.Matched), digits(r.Passed), digits(r.Failed), digits(max(r.TotalForwarded, r.Forwarded)), digits(r.Waiting),
 					digits(r.Keys), digits(r.Limited), r.Failure)
 				if err != nil {
 					return err

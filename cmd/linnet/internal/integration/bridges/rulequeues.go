@@ -125,6 +125,7 @@ func (rs *Rules) status(r *namedHook[config.Rule, *rules.Hook]) bridge.Status {
 		offset, _ := stored.(int64)                                                                                   // zero if the queue has just been removed
 		sum.Degraded = (sum.Degraded || s.Degraded) && (sum.Connected || sum.Degraded) && (s.Connected || s.Degraded) // and none is down
 		sum.Forwarded, sum.Connected, sum.Refusing = min(sum.Forwarded, offset+s.Forwarded), sum.Connected && s.Connected, sum.Refusing || s.Refusing
+		sum.TotalForwarded = min(sum.TotalForwarded, all[0].TotalForwarded-undelivered(&s)) // the rule's own count includes what it has queued
 		sum.Paused = sum.Paused || s.Paused
 		sum.Loops, sum.Looped = sum.Loops+s.Loops, append(sum.Looped, s.Looped...)
 		for reason, n := range s.TotalDropped {
@@ -132,7 +133,17 @@ func (rs *Rules) status(r *namedHook[config.Rule, *rules.Hook]) bridge.Status {
 			sum.Dropped[reason] += s.Dropped[reason]
 		}
 	}
+	sum.TotalForwarded = max(sum.TotalForwarded, sum.Forwarded)
 	return sum
+}
+
+// undelivered counts the messages that have entered a queue, and have not reached its target.
+func undelivered(s *bridge.Status) int64 {
+	n := int64(s.Waiting) - s.TotalResent
+	for _, dropped := range s.TotalDropped {
+		n += dropped
+	}
+	return n
 }
 
 // queueWriter returns the target that moves messages to a queue. waits, which may be nil, reports whether older messages

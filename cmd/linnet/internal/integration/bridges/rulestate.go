@@ -19,7 +19,7 @@ func (rs *Rules) List() []apitypes.Rule {
 		one.To, one.Queues = targetsOf(&r.config), rs.usedQueues(r)
 		if r.config.SeparateQueues {
 			s := rs.status(r)
-			one.Looped, one.Degraded = ruleview.Looped(s.Looped), s.Degraded
+			one.Looped, one.Degraded, one.TotalForwarded = ruleview.Looped(s.Looped), s.Degraded, s.TotalForwarded
 			one.Forwarded, one.Waiting, one.Oldest, one.Dropped = s.Forwarded, s.Waiting, s.Oldest, s.TotalDropped
 			one.Connected, one.Paused, one.Refusing, one.LastError, one.LastErrorAt = s.Connected, s.Paused, s.Refusing, s.LastError, s.LastErrorAt
 		}
