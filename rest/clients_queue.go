@@ -9,6 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -143,7 +144,12 @@ func (api *clientAPI) purge(ctx context.Context, o mqtt.PurgeOptions) (*body[api
 // confirmPurge limits a purge to what the caller has confirmed.
 func (api *clientAPI) confirmPurge(ctx context.Context, o *mqtt.PurgeOptions) error {
 	return confirmComputed(ctx, func() ([]apitypes.Effect, error) {
-		o.QueuedUntil = time.Unix(0, questionOf(ctx).pin(time.Now().UnixNano()))
+		// A stored message has its time in whole seconds, so the question covers this second, and waits for its end.
+		end := time.Unix(questionOf(ctx).pin(time.Now().Unix())+1, 0)
+		if !retry.Wait(ctx.Done(), min(time.Until(end), time.Second)) {
+			return nil, ctx.Err()
+		}
+		o.QueuedUntil = end.Add(-time.Nanosecond)
 		trial := *o
 		trial.DryRun = true
 		found, err := api.server.Purge(ctx, trial)

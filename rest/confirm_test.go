@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/storage"
+	"github.com/linnetmq/linnet/hooks/storage/memory"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -55,11 +57,14 @@ func TestConfirmation(t *testing.T) {
 // Whatever is published between a question and its confirmation, exactly the messages that were counted last are deleted.
 func TestDeletesWhatWasConfirmed(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct{ name, topic, list, request, body string }{
-		{"retained", "d/%d", "/retained?filter=d/%23", "DELETE /retained?filter=d/%23&limit=2", ""},
-		{"delayed", "$delayed/900/d/%d", "/delayed", "DELETE /delayed?filter=d/%23&limit=2", ""},
-		{"queued", "d/%d", "/clients/away/queue", "POST /clients/away/purge", "{}"},
-		{"queued anywhere", "d/%d", "/clients/away/queue", "POST /queues/purge", `{"filter":"d/#"}`},
+	for _, tt := range []struct {
+		name, topic, list, request, body string
+		rounds                           int // a question about a purge takes up to a second
+	}{
+		{"retained", "d/%d", "/retained?filter=d/%23", "DELETE /retained?filter=d/%23&limit=2", "", 10},
+		{"delayed", "$delayed/900/d/%d", "/delayed", "DELETE /delayed?filter=d/%23&limit=2", "", 10},
+		{"queued", "d/%d", "/clients/away/queue", "POST /clients/away/purge", "{}", 2},
+		{"queued anywhere", "d/%d", "/clients/away/queue", "POST /queues/purge", `{"filter":"d/#"}`, 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -75,7 +80,7 @@ func TestDeletesWhatWasConfirmed(t *testing.T) {
 					}
 				}
 			}
-			for range 10 {
+			for range tt.rounds {
 				publish(1 + random.IntN(5))
 				question, _ := a.ask(t, apitypes.ConfirmEffects, tt.request, tt.body)
 				var confirmed int64
@@ -94,6 +99,23 @@ func TestDeletesWhatWasConfirmed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPurgeOfAGrowingQueueAsksOnce(t *testing.T) {
+	t.Parallel()
+	store, err := memory.NewStore(storage.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{Store: store, SysTopicResendInterval: -1}))
+	away := a.lasting("away")
+	away.Subscribe("cmd", 1)
+	a.goOffline(t, away, "away")
+	a.expect("POST /publish", `{"topic":"cmd","payload":"old","qos":1}`, 200, "")
+	question, _ := a.ask(t, apitypes.ConfirmEffects, "POST /clients/away/purge", "{}")
+	a.expect("POST /publish", `{"topic":"cmd","payload":"new","qos":1}`, 200, "")
+	a.expect("POST /clients/away/purge", "{}", 200, `"removed":1`, header(apitypes.ConfirmHeader, question.Confirmation))
+	a.expect("GET /clients/away/queue", "", 200, `"payload":"new"`)
 }
 
 func TestPurgeByID(t *testing.T) {
