@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math"
 	"net/http"
@@ -45,6 +46,16 @@ func (banRequest) Schema(r huma.Registry) *huma.Schema {
 	return r.Schema(reflect.TypeFor[apitypes.Ban](), true, "")
 }
 
+type bulkBan struct {
+	ListedClients
+	Until  time.Time `json:"until,omitzero" doc:"When the bans end. Default: never."`
+	Reason string    `json:"reason,omitempty" maxLength:"1000"`
+}
+
+type bannedClients struct {
+	Banned int `json:"banned"`
+}
+
 type removeBanInput struct {
 	ClientID string `query:"client_id" maxLength:"65535"`
 	Username string `query:"username" maxLength:"65535"`
@@ -76,6 +87,11 @@ func (api *banAPI) register(a huma.API) {
 		status: http.StatusNoContent, errors: []int{http.StatusNotImplemented},
 	}, api.addBan)
 	register(a, operation{
+		id: "banListedClients", method: http.MethodPost, path: "/bans/bulk", scope: apitypes.ScopeAdmin, tag: "bans", asks: true,
+		summary: "Ban several client IDs", errors: []int{http.StatusNotImplemented},
+		description: "Works like addBan for each ID. After an error, some may have been banned; repeat the request.",
+	}, api.banListedClients)
+	register(a, operation{
 		id: "removeBan", method: http.MethodDelete, path: "/bans", scope: apitypes.ScopeAdmin, tag: "bans", edits: bans,
 		summary: "Remove the ban with exactly these criteria",
 		errors:  []int{http.StatusNotFound, http.StatusNotImplemented},
@@ -100,11 +116,8 @@ func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*apitypes.Warni
 		b.Tenant = *tenant
 	}
 	auditBan(ctx, &b)
-	if api.bans == nil {
-		return nil, huma.Error501NotImplemented(compat.ErrNoBans.Error())
-	}
-	if !b.Until.IsZero() && !b.Until.After(time.Now()) {
-		return nil, huma.Error422UnprocessableEntity("the ban has already expired: set until to a future time, or omit it")
+	if err := api.checkUntil(b.Until); err != nil {
+		return nil, err
 	}
 	owner, _ := mqtt.SplitClientID(b.ClientID)
 	if api.hasTenants && owner == "" && tenant != nil && *tenant == "" {
@@ -121,18 +134,59 @@ func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*apitypes.Warni
 	return Warn(warnings), problemOf(api.bans.Add(b))
 }
 
-// banEffects counts the connected clients that a ban matches. A client ID without a tenant means that ID in all tenants.
+// checkUntil returns a response unless a ban with that end can be added.
+func (api *banAPI) checkUntil(until time.Time) error {
+	if api.bans == nil {
+		return huma.Error501NotImplemented(compat.ErrNoBans.Error())
+	}
+	if !until.IsZero() && !until.After(time.Now()) {
+		return huma.Error422UnprocessableEntity("the ban has already expired: set until to a future time, or omit it")
+	}
+	return nil
+}
+
+func (api *banAPI) banListedClients(ctx context.Context, in *struct{ Body bulkBan }) (*body[bannedClients], error) {
+	ids, b := in.Body.distinct(ctx), apitypes.Ban{Until: in.Body.Until, Reason: in.Body.Reason}
+	addAudit(ctx, slog.Time("until", b.Until), slog.String("ban_reason", b.Reason))
+	if err := api.checkUntil(b.Until); err != nil {
+		return nil, err
+	}
+	if ids[0] == "" {
+		return nil, huma.Error422UnprocessableEntity("client_ids has an empty ID")
+	}
+	if err := confirmComputed(ctx, func() ([]apitypes.Effect, error) {
+		effects, err := api.effectsOn(mqtt.SessionQuery{}, func(id string) bool { _, found := slices.BinarySearch(ids, id); return found })
+		return append(effects, apitypes.ClientsBanned.Counting(int64(len(ids)), "")), err
+	}); err != nil {
+		return nil, err
+	}
+	for i, id := range ids {
+		b.ClientID = id
+		if err := api.bans.Add(b); err != nil {
+			return nil, problemOf(fmt.Errorf("%d of %d client IDs were banned: %w", i, len(ids), err))
+		}
+	}
+	return respond(bannedClients{len(ids)}), nil
+}
+
+// banEffects describes what a ban does to the connected clients.
 func (api *banAPI) banEffects(b apitypes.Ban) ([]apitypes.Effect, error) {
 	q, err := (&ClientSelection{Username: b.Username, Address: b.Network, Connected: "true"}).query(tenantView{}, PageInput{})
 	if err != nil || b.ClientID+b.Username+b.Network == "" {
 		return nil, nil //nolint:nilerr // adding the ban reports it
 	}
 	q.Tenant = b.Tenant
+	return api.effectsOn(q, func(id string) bool { return b.ClientID == "" || b.ClientID == id })
+}
+
+// effectsOn describes a ban of the sessions that a query and isBanned select. An ID without a tenant means that ID in all tenants.
+func (api *banAPI) effectsOn(q mqtt.SessionQuery, isBanned func(clientID string) bool) ([]apitypes.Effect, error) {
 	sessions, err := allSessions(api.server, q)
-	return []apitypes.Effect{disconnections(slices.DeleteFunc(sessions, func(s mqtt.SessionInfo) bool {
+	sessions = slices.DeleteFunc(sessions, func(s mqtt.SessionInfo) bool {
 		_, local := mqtt.SplitClientID(s.ClientID)
-		return b.ClientID != "" && b.ClientID != s.ClientID && b.ClientID != local
-	}))}, err
+		return !isBanned(s.ClientID) && !isBanned(local)
+	})
+	return []apitypes.Effect{discardedQueues(sessions...), disconnections(sessions)}, err
 }
 
 func (api *banAPI) removeBan(ctx context.Context, in *removeBanInput) (*struct{}, error) {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -168,14 +167,18 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		return respond(v), nil
 	})
 	register(a, operation{
-		id: "disconnectClient", method: http.MethodPost, path: "/clients/{client_id}/disconnect", scope: apitypes.ScopeAdmin, tag: "clients",
+		id: "disconnectClient", method: http.MethodPost, path: "/clients/{client_id}/disconnect", scope: apitypes.ScopeAdmin, tag: "clients", asks: true,
 		summary:     "Disconnect a client",
 		description: "The session is handled as if the connection had been lost, and the client's Will is published.",
 		status:      http.StatusAccepted, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *disconnectInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID), slog.Int("reason_code", in.Body.ReasonCode))
-		code := packets.Code(in.Body.ReasonCode)
-		return nil, problemOf(api.server.Disconnect(viewOf(ctx).fullID(in.ClientID), code, in.Body.Reason))
+		id := viewOf(ctx).fullID(in.ClientID)
+		s, _ := api.server.Session(id) // Disconnect reports that there is none
+		if err := Confirm(ctx, discardedQueues(s)); err != nil {
+			return nil, err
+		}
+		return nil, problemOf(api.server.Disconnect(id, packets.Code(in.Body.ReasonCode), in.Body.Reason))
 	})
 	register(a, operation{
 		id: "deleteClient", method: http.MethodDelete, path: "/clients/{client_id}", scope: apitypes.ScopeAdmin, tag: "clients", asks: true,
@@ -196,33 +199,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 			"search, username, listener, address, tenant and connected is required. The queues of consumer groups and former members are skipped, and for a tenant, " +
 			"sessions with messages on reserved topics." + wholeSelectionDoc,
 	}, api.deleteClients)
-	register(a, operation{
-		id: "deleteListedClients", method: http.MethodPost, path: "/sessions/delete", scope: apitypes.ScopeAdmin, tag: "clients", asks: true,
-		summary: "Delete the sessions with the given client IDs", errors: []int{http.StatusServiceUnavailable},
-		description: "Skips the IDs without a session, and those that deleteClients skips.",
-	}, api.deleteListedClients)
-}
-
-type deleteListedInput struct {
-	Body struct {
-		ClientIDs []string `json:"client_ids" minItems:"1" maxItems:"10000" nullable:"false"`
-	}
-}
-
-func (api *clientAPI) deleteListedClients(ctx context.Context, in *deleteListedInput) (*body[apitypes.DeletedPage], error) {
-	var sessions []mqtt.SessionInfo
-	slices.Sort(in.Body.ClientIDs)
-	for _, id := range slices.Compact(in.Body.ClientIDs) {
-		if s, found := api.server.Session(viewOf(ctx).fullID(id)); found && !isProtectedSession(s.ClientID) {
-			sessions = append(sessions, s)
-		}
-	}
-	if err := confirmDeletionOf(ctx, sessions); err != nil {
-		return nil, err
-	}
-	deleted, err := api.deleteSessions(ctx, sessions)
-	addAudit(ctx, slog.String("client_ids", textfile.Excerpt(strings.Join(in.Body.ClientIDs, " "), 1000)), slog.Int("deleted", deleted))
-	return respond(apitypes.DeletedPage{Deleted: deleted}), problemOf(err)
+	api.listedOperations(a)
 }
 
 // isProtectedSession reports whether a session is deleted only by a request for it alone.

@@ -31,6 +31,17 @@ func disconnections(sessions []mqtt.SessionInfo) apitypes.Effect {
 	return apitypes.ClientsDisconnected.Counting(n, "")
 }
 
+// discardedQueues returns the effect of closing connections on the sessions that end with them.
+func discardedQueues(sessions ...mqtt.SessionInfo) apitypes.Effect {
+	var queued int64
+	for i := range sessions {
+		if s := &sessions[i]; s.Connected && s.SessionExpiryInterval == 0 {
+			queued += int64(s.Queued + s.Inflight)
+		}
+	}
+	return apitypes.QueueDeleted.Counting(queued, "")
+}
+
 // deletionEffects describes the deletion of sessions, given the effect that names or counts them.
 func deletionEffects(deleted apitypes.Effect, sessions ...mqtt.SessionInfo) []apitypes.Effect {
 	var queued int64

@@ -29,6 +29,7 @@ var confinedRoutes = map[string]bool{
 	"POST /api/v1/clients/{client_id}/subscribe":   true,
 	"POST /api/v1/clients/{client_id}/unsubscribe": true,
 	"POST /api/v1/queues/purge":                    true,
+	"POST /api/v1/sessions/disconnect":             true,
 	"POST /api/v1/sessions/delete":                 true,
 	"GET /api/v1/subscriptions":                    true,
 	"GET /api/v1/events":                           true,

@@ -45,6 +45,9 @@ var confinedCalls = map[string][]confinedCall{
 	"forgetClient":        {{"/clients/c/forget", "", 409, ""}, {"/clients/@acme-hidden%2Fleft/forget", "", 404, ""}, {"/clients/left/forget", "", 204, ""}},
 	"deleteClients":       {{"/clients?tenant=acme-hidden", "", 403, ""}, {"/clients?search=me/", "", 200, `"deleted":0`}, {"/clients?connected=true", "", 200, `"deleted":1`}},
 	"deleteListedClients": {{"/sessions/delete", `{"client_ids":["c","hidden","@acme-hidden/c"]}`, 200, `"deleted":1`}},
+	"disconnectListedClients": {
+		{"/sessions/disconnect", `{"client_ids":["c","hidden","@acme-hidden/c"]}`, 200, `"disconnected":1`},
+	},
 	"listSubscriptions": {
 		{"/subscriptions?sort=at", "", 200, `"total":1`},
 		{"/subscriptions?sort=at&search=acme", "", 200, `"total":0`},

@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/memory"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -52,6 +53,29 @@ func TestConfirmation(t *testing.T) {
 	a.expect("DELETE /clients/c", "", 204, "", header(apitypes.ConfirmHeader, question.Confirmation))
 	a.expect("GET /changes", "", 200, "Disconnects 1 client.")
 	a.expect("DELETE /clients/gone", "", 204, "", header(apitypes.ConfirmHeader, apitypes.ConfirmLockouts))
+}
+
+func TestQuestionsAboutListedClients(t *testing.T) {
+	t.Parallel()
+	a := populated(t)
+	mqtttest.Dial(t, a.server, &packets.Connect{ClientID: "clean", CleanStart: true, KeepAlive: 60}).Subscribe("cmd", 1)
+	a.expect("POST /publish", `{"topic":"cmd","qos":1}`, 200, "") // it is never acknowledged
+	const listed = `{"client_ids":["clean","c","clean","unknown"]}`
+	lost, closed := apitypes.QueueDeleted.Counting(1, ""), apitypes.ClientsDisconnected.Counting(2, "")
+	for _, tt := range []struct {
+		request, body string
+		want          []apitypes.Effect
+	}{
+		{"POST /clients/clean/disconnect", "{}", []apitypes.Effect{lost}},
+		{"POST /sessions/disconnect", listed, []apitypes.Effect{lost, closed}},
+		{"POST /bans/bulk", listed, []apitypes.Effect{lost, apitypes.ClientsBanned.Counting(3, ""), closed}},
+	} {
+		if question, text := a.ask(t, apitypes.ConfirmEffects, tt.request, tt.body); question == nil || !slices.Equal(question.Effects, tt.want) {
+			t.Errorf("%s: got %s, want %v", tt.request, text, tt.want)
+		}
+	}
+	a.expect("POST /bans/bulk", `{"client_ids":["c",""]}`, 422, "empty ID")
+	a.expect("POST /bans/bulk", `{"client_ids":["c"],"until":"2 min ago"}`, 422, "already expired")
 }
 
 // Whatever is published between a question and its confirmation, exactly the messages that were counted last are deleted.

@@ -43,6 +43,8 @@ var validCalls = map[string]call{
 	"retireClient":            {path: "/clients/left/retirement", body: `{"user":"keep","username":"left","revoke":["1A"]}`, status: 204},
 	"forgetClient":            {path: "/clients/left/forget", status: 204},
 	"deleteClients":           {path: "/clients?search=nobody"},
+	"disconnectListedClients": {path: "/sessions/disconnect", body: `{"client_ids":["c"]}`},
+	"banListedClients":        {path: "/bans/bulk", body: `{"client_ids":["c"],"until":"2999-01-01T00:00:00Z"}`},
 	"deleteListedClients":     {path: "/sessions/delete", body: `{"client_ids":["gone"]}`},
 	"listHistoryMessages":     {path: "/history/messages?filter=t/%2B&from=1h"},
 	"listSubscriptions":       {path: "/subscriptions?topic=t%2F1"},

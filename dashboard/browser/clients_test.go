@@ -36,6 +36,8 @@ func TestSeveralClients(t *testing.T) {
 	p.fill("Reason", "they flood")
 	p.readable("a question")
 	p.click("Ban")
+	p.see("dialog [data-effect=clients_disconnected]", "3 clients")
+	p.confirm("clients_banned", "3 client IDs")
 	p.see(".notices", "3 clients banned")
 	var list struct {
 		Bans []struct {
@@ -51,11 +53,13 @@ func TestSeveralClients(t *testing.T) {
 	p.open("#/clients?search=pump-2")
 	p.see(".selectors", "3 clients")
 	p.fill("Select all on this page", "")
+	p.click("Disconnect")
+	p.see("dialog [data-effect=clients_disconnected]", "3 clients")
+	p.click("Cancel")
 	p.fill("Search clients", "truck") // what is not listed is not chosen
 	p.see(".selectors", "1 client")
 	p.fill("Select all on this page", "")
-	p.click("Disconnect")
-	p.click("Disconnect")
+	p.click("Disconnect") // nothing would happen, so there is no question
 	p.see(".notices", "0 clients disconnected, 1 already gone")
 	p.fill("Select truck-12", "")
 	p.click("Delete sessions")

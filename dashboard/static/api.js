@@ -42,13 +42,11 @@ export const getSubscriptions = (query, signal = undefined) => get('subscription
  * @template {string} P
  * @param {M} method
  * @param {API.Path<M, P>} path relative to api/v1
- * @param {NoInfer<{query?: API.Query<M, P>, body?: API.Body<M, P> | undefined, signal?: AbortSignal, headers?: Record<string, string>, confirmed?: boolean}>} [options]
- *   confirmed: the request is one of many that the user has confirmed together
+ * @param {NoInfer<{query?: API.Query<M, P>, body?: API.Body<M, P> | undefined, signal?: AbortSignal, headers?: Record<string, string>}>} [options]
  * @returns {Promise<API.Result<M, P>>}
  */
-export function send(method, path, { query, confirmed, ...rest } = {}) {
-  const once = (/** @type {Record<string, string>} */ headers) => request(method, address(`api/v1/${path}`, query), { ...rest, headers: { ...rest.headers, ...headers } });
-  return confirmed ? once({}) : confirmEffects(once);
+export function send(method, path, { query, ...rest } = {}) {
+  return confirmEffects((headers) => request(method, address(`api/v1/${path}`, query), { ...rest, headers: { ...rest.headers, ...headers } }));
 }
 
 /** @param {string} clientID */

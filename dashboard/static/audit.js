@@ -13,6 +13,7 @@ const nouns = {
 /** The other operations. {} is the name of the object, and {topic} a detail of the record. @type {Record<string, string>} */
 const phrases = {
   disconnectClient: 'disconnect the client {client_id}', deleteClient: 'delete the session of {client_id}', deleteClients: 'delete the selected sessions', deleteListedClients: 'delete the selected sessions',
+  disconnectListedClients: 'disconnect the selected clients', banListedClients: 'ban the selected clients',
   forgetClient: 'remove the offline client {client_id}', retireClient: 'retire the device {client_id}', purgeClientQueue: 'purge the queue of {client_id}', purgeQueues: 'purge the queues for {filter}',
   subscribeClient: 'subscribe the client {client_id}', unsubscribeClient: 'unsubscribe the client {client_id}', addBan: 'add a ban', removeBan: 'remove a ban',
   publish: 'publish to {topic}', try: 'publish to {topic}', publishBulk: 'publish several messages', importRetained: 'import retained messages',

@@ -55,17 +55,25 @@ export function several(signal, changed) {
   const them = () => counted(chosen.size, 'client');
   const among = () => h('p', {}, h('span', { class: 'id' }, [...chosen].slice(0, 5).map(visible).join(', ')), chosen.size > 5 && ` and ${count(chosen.size - 5)} more`);
 
-  async function disconnect() {
-    if (!await ask(`Disconnect ${them()}?`, [among(), h('p', {}, 'Their Will messages will be published. The clients may reconnect automatically.')], 'Disconnect')) return;
-    await each('disconnected', (id) => send('POST', `${clientPath(id)}/disconnect`, { body: {} }));
+  /** Ends a bulk action. @param {string} result */
+  function finished(result) {
+    boxes.clear();
+    changed();
+    return result;
+  }
+
+  function disconnect() {
+    return attempt(async () => {
+      const wanted = chosen.size;
+      const { disconnected } = await send('POST', 'sessions/disconnect', { body: { client_ids: [...chosen] } });
+      return finished(`${counted(disconnected, 'client')} disconnected${wanted > disconnected ? `, ${count(wanted - disconnected)} already gone` : ''}.`);
+    });
   }
 
   function remove() {
     return attempt(async () => {
       const { deleted } = await send('POST', 'sessions/delete', { body: { client_ids: [...chosen] } });
-      boxes.clear();
-      changed();
-      return `${counted(deleted, 'session')} deleted.`;
+      return finished(`${counted(deleted, 'session')} deleted.`);
     });
   }
 
@@ -74,9 +82,11 @@ export function several(signal, changed) {
     await each('forgotten', (id) => send('POST', `${clientPath(id)}/forget`), 'kept because of a session');
   }
 
-  async function ban() {
-    let how = {};
-    if (await askBan(`Ban ${them()}?`, [among(), h('p', {}, 'Those that are connected will be disconnected.')], async (entered) => { how = entered; })) await each('banned', (id) => send('POST', 'bans', { body: { client_id: id, ...how }, confirmed: true }));
+  function ban() {
+    return askBan(`Ban ${them()}?`, [among()], async (how) => {
+      const { banned } = await send('POST', 'bans/bulk', { body: { client_ids: [...chosen], ...how } });
+      return finished(`${counted(banned, 'client')} banned.`);
+    });
   }
 
   /**
@@ -85,7 +95,7 @@ export function several(signal, changed) {
    * @param {(id: string) => Promise<unknown>} act
    * @param {string} skipped describes the clients to which the action does not apply
    */
-  async function each(done, act, skipped = 'already gone') {
+  async function each(done, act, skipped) {
     const left = [...chosen];
     const wanted = left.length;
     let [acted, away, failure] = [0, 0, ''];

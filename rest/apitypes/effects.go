@@ -79,6 +79,7 @@ const (
 	ClientsLockedOut    EffectCode = "clients_locked_out"
 	AnonymousLockedOut  EffectCode = "anonymous_locked_out"
 	ClientBanned        EffectCode = "client_banned"
+	ClientsBanned       EffectCode = "clients_banned"
 	TenantSuspended     EffectCode = "tenant_suspended"
 	UserDisabled        EffectCode = "user_disabled"
 	UsersDisabled       EffectCode = "users_disabled"
@@ -151,6 +152,7 @@ var effectTypes = map[EffectCode]effectType{
 	ClientsLockedOut:    {kind: KindLockout, text: "May lock clients out: {text}."},
 	AnonymousLockedOut:  {kind: KindLockout, noun: "connected client", text: "Enables the user database, which locks out {n} without a user.", live: true},
 	ClientBanned:        {kind: KindLockout, text: "Bans the client ID {name}."},
+	ClientsBanned:       {kind: KindLockout, noun: "client ID", text: "Bans {n}."},
 	TenantSuspended:     {kind: KindLockout, text: "Refuses all clients and logins of the tenant {name} until it is resumed."},
 	UserDisabled:        {kind: KindLockout, text: "Disables the user {name}."},
 	UsersDisabled:       {kind: KindLockout, noun: "user", text: "Disables {n}."},
