@@ -65,7 +65,7 @@ func (api *nodeAPI) register(a huma.API) {
 		return respond(configView{api.server.Options()}), nil
 	})
 	register(a, operation{
-		id: "reload", method: http.MethodPost, path: "/reload", scope: apitypes.ScopeAdmin, tag: "node",
+		id: "reload", method: http.MethodPost, path: "/reload", scope: apitypes.ScopeAdmin, tag: "node", asks: true,
 		summary: "Reload the configuration", description: "If the reload fails, the active configuration is unchanged.", errors: []int{http.StatusConflict, http.StatusNotImplemented},
 	}, api.reload)
 	api.alarmOperations(a)
@@ -189,6 +189,9 @@ func (api *nodeAPI) readyz(w http.ResponseWriter, r *http.Request) {
 
 // reloadProblem is the response if the configuration on disk cannot be applied. The request itself is valid.
 func reloadProblem(err error) error {
+	if question, ok := errors.AsType[*Unconfirmed](err); ok {
+		return question
+	}
 	if errors.Is(err, ErrNotReplicated) {
 		return problemOf(err)
 	}

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -28,8 +29,11 @@ func deferValidation(cfg *config.Config, err error) (*config.Config, error) {
 }
 
 // reloadCluster commits the leader's own files, and applies them. The caller holds mu.
-func (r *reloader) reloadCluster(loaded *config.Config) (apitypes.Reloaded, error) {
+func (r *reloader) reloadCluster(ctx context.Context, loaded *config.Config) (apitypes.Reloaded, error) {
 	p, err := r.process.committed().Reread(loaded, r.trigger == byOverride)
+	if err == nil {
+		err = r.confirmProposal(ctx, loaded, p)
+	}
 	if err != nil {
 		return apitypes.Reloaded{}, err
 	}

@@ -123,7 +123,7 @@ func prepareDeadLetters(p *plan) startFunc {
 	return func() (running, error) {
 		all := bridges.Refused{Server: b.Server, Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks, Removed: &bridges.RemovedQueues{Log: b.log}}
 		all.Others = b.consumers.DeadLetters
-		p.reload.stored = storedMessages{b.Server, all.Counts}
+		p.reload.stored = newStoredMessages(b.Server, all.Counts)
 		return running{
 			reload: committing(func(*config.Config) (func(), error) { return all.Removed.Invalidate, nil }),
 			alarms: []alarms.Source{all.Alarms, all.OrphanAlarms()}, metrics: []prometheus.Collector{all}, manage: all.Manage,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/consumers"
@@ -18,7 +19,23 @@ import (
 // storedMessages tells what a change of the rules, bridges, histories or consumer groups does to their messages.
 type storedMessages struct {
 	server      *mqtt.Server
+	queues      func() []mqtt.SessionInfo
 	deadLetters func() []apitypes.RefusedCount
+}
+
+func newStoredMessages(server *mqtt.Server, deadLetters func() []apitypes.RefusedCount) storedMessages {
+	return storedMessages{server, func() []mqtt.SessionInfo { return internalBacklogs(server) }, deadLetters}
+}
+
+// internalBacklogs returns the broker's own sessions that have messages.
+func internalBacklogs(server *mqtt.Server) (all []mqtt.SessionInfo) {
+	for query := (mqtt.SessionQuery{Search: mqtt.CollectorPrefix, Limit: 1000}); ; {
+		page, _ := server.Sessions(query) // only a foreign cursor is an error
+		all = append(all, slices.DeleteFunc(page.Sessions, func(s mqtt.SessionInfo) bool { return s.Queued+s.Inflight == 0 })...)
+		if query.After = page.Next; query.After == "" {
+			return all
+		}
+	}
 }
 
 // Effects implements rest.EffectPredictor.
@@ -45,8 +62,9 @@ func activeNames(list config.List, cfg *config.Config) (names []string) {
 	return names
 }
 
-// effects may read a whole history, so the caller should hold no lock.
+// effects reads a whole history if that gets a lower limit. After an error, it returns the effects that it has found.
 func (m storedMessages) effects(ctx context.Context, current, next *config.Config) (effects []apitypes.Effect, err error) {
+	m.queues, m.deadLetters = sync.OnceValue(m.queues), sync.OnceValue(m.deadLetters) // a file can change many entries
 	for _, list := range []config.List{config.RuleList, config.BridgeList, config.HistoryList, config.ConsumerList} {
 		was, will := activeNames(list, current), activeNames(list, next)
 		for _, name := range was {
@@ -73,7 +91,7 @@ func (m storedMessages) effects(ctx context.Context, current, next *config.Confi
 		}
 		n, err := m.server.CountBeyondLimits(ctx, h) // a new history can have the messages of an earlier one
 		if err != nil {
-			return nil, err
+			return effects, err
 		}
 		effects = append(effects, apitypes.HistoryTrimmed.Counting(n, h.Name))
 	}
@@ -134,17 +152,13 @@ func ownsQueue(list config.List, name, queue string) bool {
 
 // queued counts the messages in the queues of an entry, whether or not it runs.
 func (m storedMessages) queued(list config.List, name string) (n int64) {
-	for query := (mqtt.SessionQuery{Search: mqtt.CollectorPrefix, Limit: 1000}); ; {
-		page, _ := m.server.Sessions(query) // only a foreign cursor is an error
-		for i := range page.Sessions {
-			if s := &page.Sessions[i]; ownsSession(list, name, s.ClientID) {
-				n += int64(s.Queued + s.Inflight)
-			}
-		}
-		if query.After = page.Next; query.After == "" {
-			return n
+	queues := m.queues()
+	for i := range queues {
+		if s := &queues[i]; ownsSession(list, name, s.ClientID) {
+			n += int64(s.Queued + s.Inflight)
 		}
 	}
+	return n
 }
 
 func ownsSession(list config.List, name, clientID string) bool {

@@ -127,14 +127,22 @@ func prepareReloads(p *plan) startFunc {
 // After an error everything is as before. One log
 // line gives the outcome, which keys changed and which wait for a restart.
 func (r *reloader) Reload() error {
-	_, err := r.reload(byReload)
+	_, err := r.reload(context.Background())
 	return err
 }
 
-func (r *reloader) reload(why trigger) (apitypes.Reloaded, error) {
+// reload implements rest.Options.Reload for this node's files.
+func (r *reloader) reload(ctx context.Context) (apitypes.Reloaded, error) {
+	why := byReload
+	if rest.Overrides(ctx) {
+		why = byOverride
+	}
 	defer r.lock(why)()
 	stored := r.current.Stored()
-	done, err := r.reloadLocked()
+	done, err := r.reloadLocked(ctx)
+	if errors.As(err, new(*rest.Unconfirmed)) {
+		return done, err
+	}
 	if r.metrics.count(err); err != nil {
 		r.logs.Error("cannot reload configuration, keeping the previous one", "err", err)
 		return done, err
@@ -145,7 +153,7 @@ func (r *reloader) reload(why trigger) (apitypes.Reloaded, error) {
 	return done, nil
 }
 
-func (r *reloader) reloadLocked() (done apitypes.Reloaded, err error) {
+func (r *reloader) reloadLocked(ctx context.Context) (done apitypes.Reloaded, err error) {
 	next, err := r.loadNext()
 	if err == nil && removesAny(next, r.current) { // perhaps the file is being written
 		<-time.After(rereadDelay)
@@ -155,8 +163,9 @@ func (r *reloader) reloadLocked() (done apitypes.Reloaded, err error) {
 		return done, err
 	}
 	if r.process.replica != nil {
-		return r.reloadCluster(next)
+		return r.reloadCluster(ctx, next)
 	}
+	r.asking = r.askingAboutFiles(ctx)
 	if done, err = r.switchTo(next); err == nil {
 		recordFile(r.current, r.logs)
 	}
@@ -195,8 +204,12 @@ func (r *reloader) switchTo(next *config.Config) (done apitypes.Reloaded, err er
 		}
 	}
 	r.changed = done.Changed
+	losses := r.lossesOfFiles(next)
 	if done.Warnings, err = r.apply(next); err != nil {
 		return apitypes.Reloaded{}, err
+	}
+	if losses != nil {
+		r.logs.Warn("the reload has deleted or stranded messages", "effects", losses)
 	}
 	if done.Warnings != nil {
 		r.logs.Warn("a change of the configuration may not work as intended", "warnings", done.Warnings)
@@ -316,12 +329,13 @@ func (r *reloader) clusterAPI() rest.Cluster {
 func (r *reloader) Manage(o *rest.Options) {
 	o.Config = func() any { return r.config().Values() }
 	o.Cluster = r.clusterAPI()
-	o.Reload = func(ctx context.Context) (apitypes.Reloaded, error) {
-		if rest.Overrides(ctx) {
-			return r.reload(byOverride)
-		}
-		return r.reload(byReload)
-	}
-	o.Restart, o.Upgrade = r.process.restart, r.process.upgrade
+	o.Reload, o.Restart, o.Upgrade = r.reload, r.process.restart, r.process.upgrade
 	replica.PassBackRelayed(o)
+	reload := o.Reload
+	o.Reload = func(ctx context.Context) (apitypes.Reloaded, error) {
+		if err := r.confirmRelayed(ctx); err != nil {
+			return apitypes.Reloaded{}, err
+		}
+		return reload(ctx)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
@@ -28,6 +29,73 @@ type asking struct {
 	confirm configapi.Confirmer // nil if it need not be
 	// mayDisconnect is false if the components' predictions about clients are due to something else, such as an edited file.
 	mayDisconnect bool
+	// ofMessages, if not nil, returns the effects on stored messages. A run-time change has counted those beforehand.
+	ofMessages func(next *config.Config) ([]apitypes.Effect, error)
+}
+
+// askingAboutFiles is for the reload of a single broker.
+func (r *reloader) askingAboutFiles(ctx context.Context) asking {
+	if !rest.Asks(ctx) {
+		return asking{}
+	}
+	return asking{
+		confirm:    func(effects []apitypes.Effect) error { return rest.Confirm(ctx, effects...) },
+		ofMessages: func(next *config.Config) ([]apitypes.Effect, error) { return r.stored.effects(ctx, r.current, next) },
+	}
+}
+
+// confirmProposal asks about the reload of a cluster's node. That must precede the commit, so no component has prepared
+// the change, and the clients that it disconnects are not counted. The caller holds mu.
+func (r *reloader) confirmProposal(ctx context.Context, cfg *config.Config, p replica.Proposal) error {
+	if !rest.Asks(ctx) {
+		return nil
+	}
+	next, err := r.process.committed().PreviewCommit(cfg, p)
+	if err != nil {
+		return nil //nolint:nilerr // the reload reports it
+	}
+	next.Keep(r.current)
+	effects, err := r.stored.effects(ctx, r.current, next)
+	if err != nil {
+		return err
+	}
+	return rest.Confirm(ctx, append(settingEffects(r.current, next), effects...)...)
+}
+
+// confirmRelayed asks about the reload of a follower, since only the leader can count the messages.
+func (r *reloader) confirmRelayed(ctx context.Context) error {
+	if !rest.Asks(ctx) {
+		return nil
+	}
+	p, err := replica.RelayedProposal(ctx)
+	if p == nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.confirmProposal(ctx, r.current, *p)
+}
+
+// lossCountTimeout limits how long counting a history delays a reload that nobody has been asked about.
+const lossCountTimeout = 2 * time.Second
+
+// lossesOfFiles describes, for the log, the messages that a reload deletes or strands. The caller holds mu.
+func (r *reloader) lossesOfFiles(next *config.Config) (texts []string) {
+	if r.trigger == byChange || len(r.changed) == 0 || r.stored.server == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), lossCountTimeout)
+	defer cancel()
+	effects, err := r.stored.effects(ctx, r.current, next)
+	for _, e := range effects {
+		if e.Kind == apitypes.KindDelete || e.Kind == apitypes.KindStrand {
+			texts = append(texts, e.Text)
+		}
+	}
+	if err != nil {
+		r.logs.Warn("cannot count the messages that a history's limits delete", "err", err)
+	}
+	return texts
 }
 
 // confirmEffects returns an error if prepared changes have an effect that is not confirmed. The caller holds mu.
@@ -39,7 +107,14 @@ func (r *reloader) confirmEffects(next *config.Config, changes []change) error {
 	for _, c := range changes {
 		effects = append(effects, c.effects...)
 	}
-	if !r.asking.mayDisconnect {
+	if r.asking.ofMessages != nil {
+		ofMessages, err := r.asking.ofMessages(next)
+		if err != nil {
+			return err
+		}
+		effects = append(effects, ofMessages...)
+	}
+	if !r.asking.mayDisconnect && (r.trigger == byChange || !slices.ContainsFunc(r.changed, config.CanDisconnect)) {
 		return r.asking.confirm(effects)
 	}
 	for _, c := range changes {

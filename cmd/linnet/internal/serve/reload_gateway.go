@@ -124,6 +124,11 @@ func (g *gatewayReloader) answer(ctx context.Context, r replica.ReloadRequest) *
 		r.Reply(apitypes.Reloaded{}, g.compare(r.Compared))
 		return nil
 	}
+	if r.Proposed != nil {
+		g.preview(r.Override, r.Proposed)
+		r.Reply(apitypes.Reloaded{}, nil)
+		return nil
+	}
 	g.resets = r.Reset
 	defer func() { g.resets = false }()
 	done, next, err := g.reload(rest.WithOverride(ctx, r.Override))
@@ -131,6 +136,16 @@ func (g *gatewayReloader) answer(ctx context.Context, r replica.ReloadRequest) *
 		<-time.After(restartDelay)
 	}
 	return next
+}
+
+// preview reports what a reload would propose. It leaves errors to that reload.
+func (g *gatewayReloader) preview(override bool, found func(replica.Proposal)) {
+	c := g.committed()
+	if next, err := g.load(); err == nil && c.Exists() && next.Cluster.Address != "" {
+		if p, err := c.Reread(next, override); err == nil {
+			found(p)
+		}
+	}
 }
 
 const (

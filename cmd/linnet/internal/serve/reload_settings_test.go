@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -54,7 +55,7 @@ func (r *reloading) must(err error) {
 func (r *reloading) set(settings string) {
 	r.t.Helper()
 	r.files.set(r.t, settings)
-	done, err := r.reloader(r.in.log, r.files.load).reload(byReload)
+	done, err := r.reloader(r.in.log, r.files.load).reload(context.Background())
 	if err != nil || len(done.WaitingForRestart) > 0 {
 		r.t.Fatalf("%s: %+v, %v", settings, done, err)
 	}

@@ -19,6 +19,7 @@ func newReload(std cli.Streams) *cobra.Command {
 	cmd := apiCommand("reload", "Reload the configuration of a running broker",
 		"Reload the configuration and the files it refers to, as SIGHUP does, and print\n"+
 			"the settings that changed. If the configuration is invalid, nothing changes.\n"+
+			"On a terminal, it asks first if the files delete or strand data, or change who can connect.\n"+
 			"It then lists what still differs from the files, as \"linnet config diff\" does.\n\n"+
 			"Some settings take effect only after a restart. With --restart, the broker\n"+
 			"restarts in place to apply them. Clients are disconnected, and when they\n"+
@@ -42,7 +43,7 @@ func newReload(std cli.Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false, ExitCodeUsage)
 	cmd.MarkFlagsMutuallyExclusive("restart", "exit-code")
 	cmd.MarkFlagsMutuallyExclusive("restart", "override")
-	return cmd
+	return asking(cmd)
 }
 
 func warnOutdated(std cli.Streams, done *apitypes.Reloaded) {

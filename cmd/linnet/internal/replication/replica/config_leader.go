@@ -162,6 +162,17 @@ func (c *Configuration) Commit(cfg *config.Config, p Proposal) (next *config.Con
 	}, nil
 }
 
+// PreviewCommit returns the configuration that Commit would, and changes nothing. The files that it names may not exist.
+func (c *Configuration) PreviewCommit(cfg *config.Config, p Proposal) (*config.Config, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e, _, err := c.entry.with(p)
+	if err != nil {
+		return nil, err
+	}
+	return c.validateLocked(cfg, e)
+}
+
 // revertLocked restores the parts that an entry has changed, including their history, so that the change can be repeated.
 func (c *Configuration) revertLocked(failed, old *entry) error {
 	e := c.entry.next()

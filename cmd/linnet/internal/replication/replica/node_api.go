@@ -29,6 +29,8 @@ type ReloadRequest struct {
 	Reset    bool // see Configuration.ResetProposal
 	// Compared, if set, asks only for the differences from the node's files. A data node calls it before Reply.
 	Compared func(config.Drift)
+	// Proposed, if set, asks only for what a reload would propose. A data node with valid files calls it before Reply.
+	Proposed func(Proposal)
 	Reply    func(apitypes.Reloaded, error)
 }
 
@@ -50,6 +52,21 @@ func (g *gateway) resetToFiles(ctx context.Context) (apitypes.Reloaded, error) {
 func (g *gateway) differences(ctx context.Context) (d *config.Drift, err error) {
 	_, err = g.request(ctx, ReloadRequest{Compared: func(found config.Drift) { d = &found }})
 	return d, err
+}
+
+func (g *gateway) proposal(ctx context.Context) (p *Proposal, err error) {
+	_, err = g.request(ctx, ReloadRequest{Override: rest.Overrides(ctx), Proposed: func(found Proposal) { p = &found }})
+	return p, err
+}
+
+// RelayedProposal returns what a reload of the follower that has relayed a request would propose. It is nil if no data node
+// has relayed it, if that node's files are invalid, or if it runs release 0.8.
+func RelayedProposal(ctx context.Context) (*Proposal, error) {
+	p, err := passBack(http.MethodGet, "/proposal", func(context.Context) (*Proposal, error) { return nil, nil })(ctx)
+	if errors.Is(err, errNoCallback) {
+		return nil, nil
+	}
+	return p, err
 }
 
 // RelayedDifferences returns the differences from the files of the follower that has relayed a request, or nil if none has.
@@ -86,6 +103,7 @@ func (g *gateway) serveCallbacks(from net.Listener, metrics http.Handler) {
 	mux.Handle("GET /node", callbackHandler(g.describeNode))
 	mux.Handle("POST /reload", callbackHandler(g.reload))
 	mux.Handle("GET /differences", callbackHandler(g.differences))
+	mux.Handle("GET /proposal", callbackHandler(g.proposal))
 	mux.Handle("POST /reset", callbackHandler(g.resetToFiles))
 	mux.Handle("POST /restart", callbackHandler(g.restart))
 	mux.Handle("POST /upgrade", callbackHandler(g.upgrade))
@@ -106,6 +124,8 @@ const (
 	callbackTimeout  = time.Minute
 	maxCallbackBytes = 16 << 20
 )
+
+var errNoCallback = errors.New("the node's release does not support this request")
 
 // callBack sends a request to the node that has relayed the request with this context, and returns the response's body.
 func callBack(ctx context.Context, method, path string) ([]byte, error) {
@@ -138,6 +158,9 @@ func callBack(ctx context.Context, method, path string) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxCallbackBytes))
 	if err == nil && response.StatusCode == http.StatusServiceUnavailable {
 		err = unavailableError(strings.TrimSpace(string(body)))
+	}
+	if err == nil && response.StatusCode == http.StatusNotFound {
+		err = errNoCallback
 	}
 	if err == nil && response.StatusCode != http.StatusOK {
 		err = errors.New(strings.TrimSpace(string(body)))
