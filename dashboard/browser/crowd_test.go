@@ -6,6 +6,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -190,11 +192,16 @@ func TestCrowdedLists(t *testing.T) {
 	const size = 50_000
 	name := func(i int) string { return fmt.Sprintf("device-%05d", i) }
 	var users, passwords strings.Builder
+	var bans []string
 	for i := range size {
+		bans = append(bans, fmt.Sprintf(`{"client_id":"banned-%s","created":"2027-01-04T22:00:00Z"}`, name(i)))
 		fmt.Fprintf(&users, "%s\n", name(i))
 		fmt.Fprintf(&passwords, "file-%s:%s\n", name(i), mosquittoHash)
 	}
 	b := startBroker(t, "--password-file", configured(t, passwords.String()), "--config", configured(t, "access: {user_database: true, anonymous: loopback}\n"))
+	b.stop()
+	noError(t, os.WriteFile(filepath.Join(b.data, "bans.json"), []byte(`{"bans":[`+strings.Join(bans, ",")+`]}`), 0o600))
+	b.start()
 	var workers sync.WaitGroup
 	for first := range 50 {
 		workers.Go(func() {
@@ -207,7 +214,6 @@ func TestCrowdedLists(t *testing.T) {
 					return
 				}
 				_ = c.Disconnect(t.Context(), packets.CodeSuccess) // the count below shows that the session stays
-				b.api("POST", "bans", `{"client_id":"banned-`+name(i)+`"}`, nil)
 			}
 		})
 	}
@@ -232,6 +238,12 @@ func TestCrowdedLists(t *testing.T) {
 		if max(opened, found) > 2*time.Second {
 			t.Errorf("%s: want 2 s at most", list.page)
 		}
+	}
+	began := time.Now()
+	b.api("POST", "bans", `{"client_id":"one more"}`, nil)
+	took := time.Since(began)
+	if t.Logf("a ban was added in %v", took); took > 2*time.Second {
+		t.Error("a ban: want 2 s at most")
 	}
 }
 

@@ -5,7 +5,9 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -42,7 +44,7 @@ func startServer(t *testing.T, server *exec.Cmd, address string) {
 }
 
 // forwardByForm fills in the form of a bridge with pairs of a label and a value, tests and saves it, and publishes a message.
-func forwardByForm(t *testing.T, target string, fields ...string) {
+func forwardByForm(t *testing.T, target string, fields ...string) *broker {
 	t.Helper()
 	b := startBroker(t)
 	p := logIn(t, b)
@@ -58,6 +60,19 @@ func forwardByForm(t *testing.T, target string, fields ...string) {
 	p.see(".state", "Healthy. The target is connected.")
 	b.api("POST", "publish", `{"topic":"sensors/a","payload":"`+forwarded+`","qos":1}`, nil)
 	p.until("one forwarded message", `/Forwarded\s+1\b/.test(named('section', 'to-`+target+`').innerText)`)
+	return b
+}
+
+func TestFormOfFileBridge(t *testing.T) {
+	t.Parallel()
+	b := forwardByForm(t, "file")
+	files, err := filepath.Glob(filepath.Join(b.data, "bridge-files", "sensors", "*"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("the files are %q: %v", files, err)
+	}
+	if text, err := os.ReadFile(files[0]); !strings.Contains(string(text), forwarded) {
+		t.Errorf("the file has %q: %v", text, err)
+	}
 }
 
 func TestFormOfSQLBridge(t *testing.T) {
