@@ -25,7 +25,11 @@ func TestMySQLComparesNamesExactly(t *testing.T) {
 		{"select secret from spelled s where (s.`name`=?) limit 1", []string{"bob"}, []string{"BOB"}},
 		{"SELECT (" + query + "name = ${username}) AS password, 0 AS is_superuser", []string{"bob"}, []string{"BOB"}},
 		{query + "old = ${username} OR id = ${username}", []string{"ren\u00e9", "7"}, []string{"rene", "07"}},
-		{query + "name IN (${username})", []string{"bob", "BOB"}, nil},
+		{query + "name IN (${username})", []string{"bob"}, []string{"BOB"}},
+		{query + "name LIKE ${username}", []string{"bob"}, []string{"BOB", "b%"}},
+		{query + "${username} = name LIMIT 1", []string{"bob"}, []string{"BOB"}},
+		{query + "${username} = BINARY name", []string{"bob"}, []string{"BOB"}},
+		{query + "${username} = LOWER(name)", []string{"bob", "BOB"}, nil},
 		{query + "name = ${username} COLLATE utf8mb4_general_ci", []string{"bob", "BOB"}, nil},
 	} {
 		source, err := mysql.New(mysql.Options{URL: d.URL(), Users: tt.query, Rights: "none", Format: passwd.Format{Hash: "plain"}})

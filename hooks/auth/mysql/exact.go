@@ -1,15 +1,25 @@
 package mysql
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
+const (
+	columnPattern = `([\w.` + "`" + `]+)`
+	namePattern   = `(\$\{(?:username|clientid|cert_common_name|cert_subject)\})`
+)
+
 // nameCondition matches a condition such as "WHERE username = ${username}". Its groups are the text before the
-// column, the column, the placeholder, and any COLLATE clause.
-var nameCondition = regexp.MustCompile(`((?i:\b(?:WHERE|AND|OR|ON))[\s(]+)([\w.` + "`" + `]+)\s*=\s*` +
-	`(\$\{(?:username|clientid|cert_common_name|cert_subject)\})(\s+(?i:COLLATE)\b)?`)
+// comparison, the comparison, a column and a placeholder for each of three forms, and the start of a COLLATE clause or of a
+// function's arguments.
+var nameCondition = regexp.MustCompile(`((?i:\b(?:WHERE|AND|OR|ON))[\s(]+)(` +
+	columnPattern + `(?:\s*=|\s*<=>|\s+(?i:LIKE))\s*` + namePattern + `|` +
+	columnPattern + `\s+(?i:IN)\s*\(\s*` + namePattern + `\s*\)|` +
+	namePattern + `\s*(?:=|<=>)\s*` + columnPattern + `)(\s+(?i:COLLATE|ESCAPE)\b|\s*\()?`)
 
 // withExactNames makes a users query compare names byte by byte, unless a condition chooses a collation. The default
 // collations ignore case and accents (https://dev.mysql.com/doc/refman/8.4/en/case-sensitivity.html), so BOB would
@@ -21,10 +31,10 @@ func withExactNames(query string) string {
 	}
 	return nameCondition.ReplaceAllStringFunc(query, func(condition string) string {
 		found := nameCondition.FindStringSubmatch(condition)
-		before, column, name, collate := found[1], found[2], found[3], found[4]
-		if collate != "" {
+		column, name, continues := cmp.Or(found[3], found[5], found[8]), cmp.Or(found[4], found[6], found[7]), found[9] != ""
+		if continues || slices.Contains([]string{"BINARY", "CASE"}, strings.ToUpper(column)) {
 			return condition
 		}
-		return fmt.Sprintf("%s%s = %s AND CAST(CONVERT(%[2]s USING utf8mb4) AS BINARY) = CAST(%[3]s AS BINARY)", before, column, name)
+		return fmt.Sprintf("%s AND CAST(CONVERT(%s USING utf8mb4) AS BINARY) = CAST(%s AS BINARY)", condition, column, name)
 	})
 }
