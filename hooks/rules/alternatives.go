@@ -2,6 +2,9 @@ package rules
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/expr-lang/expr/ast"
 
@@ -9,8 +12,9 @@ import (
 )
 
 // AlternativesObserver is an Observer that follows each alternative of a When such as payload.a > 8 || payload.b > 8, for
-// devices that omit some of its fields. Alternatives are identified by their text, and open ones are those that a
-// message does not decide. It requires Options.SkipMissingFields, and a rule without calls such as held.
+// devices that omit some of its fields. An alternative is named after the fields that it reads, so it keeps its name when
+// its threshold is edited. Open alternatives are those that a message does not decide. It requires
+// Options.SkipMissingFields, and a rule without calls such as held.
 type AlternativesObserver interface {
 	Observer
 	// MetBy replaces Met, and also reports the alternatives that are true.
@@ -23,7 +27,7 @@ type AlternativesObserver interface {
 
 // alternative is an operand of the || operators at the top of a condition.
 type alternative struct {
-	text   string
+	name   string
 	strict code
 }
 
@@ -31,7 +35,19 @@ func (c *compiler) alternativesOf(node ast.Node) []alternative {
 	if n, ok := node.(*ast.BinaryNode); ok && (n.Operator == "||" || n.Operator == "or") {
 		return append(c.alternativesOf(n.Left), c.alternativesOf(n.Right)...)
 	}
-	return []alternative{{node.String(), (&builder{compiler: c, strict: true}).code(node)}}
+	return []alternative{{c.alternativeName(node), (&builder{compiler: c, strict: true}).code(node)}}
+}
+
+// alternativeName lists the fields that an alternative reads, or returns its text if there are none.
+func (c *compiler) alternativeName(node ast.Node) string {
+	var fields []string
+	ast.Walk(&node, walkFunc(func(node *ast.Node) {
+		if n, ok := (*node).(*ast.IdentifierNode); ok && c.accessors[n.Value] != nil {
+			fields = append(fields, n.Value)
+		}
+	}))
+	slices.Sort(fields)
+	return cmp.Or(strings.Join(slices.Compact(fields), ", "), node.String())
 }
 
 // alternativesObserver returns the rule's observer if it can follow the alternatives, and otherwise nil.
@@ -52,9 +68,9 @@ func (r *Rule) weighAlternatives(in *evalContext) (met, open []string) {
 		v, err := a.strict(in)
 		switch holds, _ := v.(bool); {
 		case err != nil:
-			open = append(open, a.text)
+			open = append(open, a.name)
 		case holds:
-			met = append(met, a.text)
+			met = append(met, a.name)
 		}
 	}
 	return met, open

@@ -43,7 +43,7 @@ type finding struct {
 	Until time.Time `json:"until"` // zero while it follows the rule's condition
 	// EndReason is set once the alarm has ended. Until is then the time of its end.
 	EndReason string `json:"end_reason,omitzero"`
-	// Causes are the alternatives of the condition that were true when last decided; empty if that is unknown.
+	// Causes name the alternatives of the condition that were true when last decided; empty if that is unknown.
 	Causes []string `json:"causes,omitzero"`
 	// Separate means that each message that has met the condition lacked the fields of an alternative.
 	Separate bool `json:"separate,omitzero"`

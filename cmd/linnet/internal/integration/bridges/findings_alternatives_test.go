@@ -51,3 +51,17 @@ func TestOmittedFieldResolvesAlarmOnceTheFieldsHaveArrivedTogether(t *testing.T)
 		}
 	})
 }
+
+func TestEditedThresholdDoesNotResolveAlarm(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newAlarmSite(t, alarmRule("when: payload.a > 8 || payload.b > 8", "auto"))
+		s.publish("t", `{"a": 12}`)
+		s.edit(alarmRule("when: payload.b > 9 || payload.a >= 10 || payload.c > 1", "auto"))
+		for i, payload := range []string{`{"b": 1}`, `{"a": 9}`} {
+			if s.publish("t", payload); (len(s.active()) > 0) != (i == 0) {
+				t.Errorf("after %s: %v", payload, s.active())
+			}
+		}
+	})
+}

@@ -133,7 +133,8 @@ func (f *finding) causesAmong(alternatives []string) []string {
 }
 
 func (fs *findings) setCausesLocked(f *finding, causes []string, separate bool) {
-	if slices.Sort(causes); !slices.Equal(f.Causes, causes) || f.Separate != separate {
+	slices.Sort(causes)
+	if causes = slices.Compact(causes); !slices.Equal(f.Causes, causes) || f.Separate != separate {
 		f.Causes, f.Separate, fs.unsaved[f.key()] = causes, separate, f
 		fs.saveSoonLocked()
 	}
