@@ -189,9 +189,7 @@ func (h *customerHistory) create(slot int) {
 func (h *customerHistory) delete(slot int) {
 	c := h.current[slot]
 	if h.current[slot], h.deleted = nil, append(slices.Clip(h.deleted), c); h.rover == c {
-		if h.rover = nil; !h.plays(c) { // the user is deleted with its tenant
-			h.call("", "DELETE /user-database/users/rover", "")
-		}
+		h.rover = nil // the user is deleted with its tenant
 	}
 	if h.plays(c) {
 		h.command(c) // the deletion drops it
@@ -209,8 +207,7 @@ func (c *customer) expectDisconnected(name string) {
 	}
 }
 
-// moveRover moves a user to another tenant. On their own brokers, one customer disables it, and the other creates it.
-// Deleting it would differ: after a restart, an unknown name may be a token's, and keeps its exclusive subscription.
+// moveRover moves a user to another tenant. On their own brokers, one customer deletes it, and the other creates it.
 func (h *customerHistory) moveRover(to *customer) {
 	from := h.rover
 	switch h.rover = to; {
@@ -219,16 +216,9 @@ func (h *customerHistory) moveRover(to *customer) {
 	case h.plays(from) && h.plays(to):
 		h.putUser("PUT", "rover", to.tenant, "rover")
 	case h.plays(from):
-		h.must("PUT /user-database/users/rover", fmt.Sprintf(`{"username":"rover","tenant":%q,"disabled":true}`, from.tenant))
+		h.must("DELETE /user-database/users/rover", "")
 	case h.plays(to):
-		if h.only != allCustomers {
-			h.call("", "DELETE /user-database/users/rover", "") // it may have been here before
-		}
 		h.putUser("POST", "rover", to.tenant, "rover")
-	case from == nil: // the name is in use again
-		if i := slices.IndexFunc(h.current[:], h.plays); i >= 0 {
-			h.must("POST /user-database/users", fmt.Sprintf(`{"username":"rover","tenant":%q,"disabled":true}`, h.current[i].tenant))
-		}
 	}
 	if h.plays(from) {
 		from.expectDisconnected("rover")

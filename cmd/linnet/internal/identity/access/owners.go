@@ -16,6 +16,11 @@ import (
 // ownersNotebook holds an ownerRecord for each owner.
 const ownersNotebook = "session-owners"
 
+const (
+	notesPerWrite = 4096
+	writeTimeout  = 10 * time.Second // for a hung disk
+)
+
 // owner is a user as its sessions know it.
 type owner struct{ tenant, name string }
 
@@ -26,7 +31,7 @@ func (o owner) key() string { return o.tenant + "\x00" + o.name }
 type ownerRecord struct {
 	Hash    string `json:"hash,omitempty"` // of the password in a password file
 	Removed bool   `json:"removed,omitempty"`
-	Version uint64 `json:"version,omitempty"` // of a user that the user database has deleted
+	Version uint64 `json:"version,omitempty"` // of a user that the user database has deleted or moved
 
 	missingSince time.Time // zero unless the sessions end after returnPeriod
 }
@@ -134,9 +139,8 @@ func (w *owners) save() error {
 }
 
 func (w *owners) write(notes []mqtt.Note) error {
-	const timeout = 10 * time.Second // for a hung disk
-	for batch := range slices.Chunk(notes, 4096) {
-		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	for batch := range slices.Chunk(notes, notesPerWrite) {
+		ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 		err := w.book.Write(ctx, batch...)
 		cancel()
 		if err != nil {

@@ -285,7 +285,7 @@ func TestChangesWithoutEffectWarn(t *testing.T) {
 		{"ann", `"tenant":"a","password_hash":"HASH"`, ""},
 		{"fay", `"tenant":"a"`, ""},
 		{"fay", `"tenant":"a","password_hash":"HASH"`, "also in the password_file, which is consulted first"},
-		{"ann", `"tenant":"b"`, "sessions delete --tenant a"},
+		{"ann", `"tenant":"b"`, ""},
 		{"bob", `"tenant":"A"`, "tenant A does not exist"},
 		{"cy", `"password_hash":"HASH"`, "it has no tenant"},
 		{"di", `"rules":[{"allow":false,"action":"all","topic":"caméras,%/*"}]`, "rule 1 applies only to the literal topic caméras,%/*: the wildcards are"},

@@ -16,8 +16,9 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// A removed user's sessions end before anybody else logs in with its name. The removal is stored first and forgotten last,
-// so the next start or leader completes it after a crash.
+// A removed user's sessions end, and its delayed messages are deleted, before anybody else logs in with its name. A user
+// who leaves a tenant is removed from that tenant. The removal is stored first and forgotten last, so the next start or
+// leader completes it after a crash.
 //
 // The user database's users lose their sessions at once. A file may lack a user only because a tool is still writing it,
 // so its users keep their sessions for returnPeriod, and beyond that if the name is back. The next login with the name
@@ -60,12 +61,8 @@ func (a *Access) eachSession(q mqtt.SessionQuery, visit func(owner, *mqtt.Sessio
 		}
 		for i := range page.Sessions {
 			s := &page.Sessions[i]
-			o := owner{name: s.Username}
-			if a.server.Tenants() != nil {
-				o.tenant, _ = mqtt.SplitClientID(s.ClientID)
-			}
-			if o.name != "" && !strings.HasPrefix(s.ClientID, mqtt.CollectorPrefix) {
-				visit(o, s)
+			if s.Username != "" && !strings.HasPrefix(s.ClientID, mqtt.CollectorPrefix) {
+				visit(a.ownerOf(s.ClientID, s.Username), s)
 			}
 		}
 		q.After = page.Next
@@ -75,7 +72,28 @@ func (a *Access) eachSession(q mqtt.SessionQuery, visit func(owner, *mqtt.Sessio
 	}
 }
 
-// endSessions ends the sessions of removed users, and forgets those users. It skips a record that has changed.
+func (a *Access) ownerOf(clientID, username string) owner {
+	o := owner{name: username}
+	if a.server.Tenants() != nil {
+		o.tenant, _ = mqtt.SplitClientID(clientID)
+	}
+	return o
+}
+
+// delayedMessagesOf returns the IDs of the delayed messages that removed users have published.
+func (a *Access) delayedMessagesOf(removed map[owner]*ownerRecord) (map[owner][]int64, error) {
+	ids := map[owner][]int64{}
+	err := a.server.DelayedMessages(time.Time{}, 0, func(m *mqtt.DelayedMessage) bool {
+		if o := a.ownerOf(m.ClientID, m.Username); removed[o] != nil && m.Listener != config.TryID {
+			ids[o] = append(ids[o], m.ID)
+		}
+		return true
+	})
+	return ids, err
+}
+
+// endSessions ends the sessions of removed users, deletes their delayed messages, and forgets those users. It skips a
+// record that has changed.
 func (a *Access) endSessions(removed map[owner]*ownerRecord) error {
 	if len(removed) == 0 {
 		return nil
@@ -95,15 +113,19 @@ func (a *Access) endSessions(removed map[owner]*ownerRecord) error {
 	if err != nil {
 		return err
 	}
+	delayed, err := a.delayedMessagesOf(removed)
+	if err != nil {
+		return err
+	}
 	for o, r := range removed {
-		if err := a.endSessionsOf(o, r, clientIDs[o]); err != nil {
+		if err := a.endSessionsOf(o, r, clientIDs[o], delayed[o]); err != nil {
 			return err
 		}
 	}
 	return a.owners.save()
 }
 
-func (a *Access) endSessionsOf(o owner, r *ownerRecord, clientIDs []string) error {
+func (a *Access) endSessionsOf(o owner, r *ownerRecord, clientIDs []string, delayed []int64) error {
 	a.owners.ending.Lock()
 	defer a.owners.ending.Unlock()
 	if a.owners.get(o) != r {
@@ -117,6 +139,15 @@ func (a *Access) endSessionsOf(o owner, r *ownerRecord, clientIDs []string) erro
 			return err
 		}
 		a.log.Info("session ended, because its user was removed", "client_id", id, "username", o.name)
+	}
+	if len(delayed) > 0 {
+		ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+		defer cancel()
+		n, err := a.server.DeleteDelayed(ctx, delayed...)
+		if err != nil {
+			return err
+		}
+		a.log.Info("delayed messages deleted, because their user was removed", "username", o.name, "messages", n)
 	}
 	a.owners.swap(o, r, nil)
 	return nil
@@ -156,19 +187,14 @@ func (a *Access) tenantExists(name string) bool {
 	return t != nil && !t.Deleted()
 }
 
-// prepareDeletion stores that users are about to be deleted. The result is called with the outcome.
+// prepareDeletion stores that users are about to be deleted, or to leave their tenant. The result is called with the outcome.
 func (a *policy) prepareDeletion(ctx context.Context, users []*userdb.User) (finish func(committed bool), err error) {
 	all, w := a.deletedOwners(users), a.owners
 	notes := make([]mqtt.Note, 0, len(all))
 	for o, r := range all {
 		notes = append(notes, r.note(o))
 	}
-	if len(notes) > 0 {
-		if err := w.book.Write(ctx, notes...); err != nil && !errors.Is(err, mqtt.ErrStoreFull) {
-			return nil, err
-		}
-	}
-	return func(committed bool) {
+	finish = func(committed bool) {
 		for o, r := range all {
 			for swapped := false; !swapped; {
 				old := w.get(o)
@@ -182,7 +208,14 @@ func (a *policy) prepareDeletion(ctx context.Context, users []*userdb.User) (fin
 		if !committed {
 			a.retryAfter(w.save())
 		}
-	}, nil
+	}
+	for batch := range slices.Chunk(notes, notesPerWrite) { // an import can move any number of users
+		if err := w.book.Write(ctx, batch...); err != nil && !errors.Is(err, mqtt.ErrStoreFull) {
+			finish(false)
+			return nil, err
+		}
+	}
+	return finish, nil
 }
 
 // recheckAndEndSessions lets recheck disconnect the clients of deleted users, with the reason, and then ends their sessions.

@@ -278,6 +278,55 @@ func TestDeletionEndsOnlyItsTenantsSessions(t *testing.T) {
 	})
 }
 
+// The next user with a name gets nothing that an earlier one has left in the tenant.
+func TestSuccessorInheritsNothing(t *testing.T) {
+	t.Parallel()
+	ann := func(tenant string) *userdb.User {
+		return &userdb.User{Name: "ann", Tenant: tenant, PasswordHash: databaseHash, Rules: allowAll}
+	}
+	importAnn := func(b *userBroker, others int) {
+		if _, err := b.UserDatabase().Import(b.t.Context(), nil, func(tx *userdb.Tx) error {
+			err := tx.Put(ann("b"))
+			for i := range others {
+				err = errors.Join(err, tx.Put(&userdb.User{Name: fmt.Sprint(i)}))
+			}
+			return err
+		}); err != nil {
+			b.t.Fatal(err)
+		}
+	}
+	for name, remove := range map[string]func(*userBroker){
+		"deleted":                 func(b *userBroker) { b.expect("DELETE /user-database/users/ann", "", "") },
+		"moved":                   func(b *userBroker) { b.put(ann("b")) },
+		"moved by an import":      func(b *userBroker) { importAnn(b, 0) },
+		"moved by a large import": func(b *userBroker) { importAnn(b, 4100) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newConfiguredBroker(t, "listeners: [{id: memory}]\naccess: {user_database: true}"+withTenants, "")
+				b.put(ann("a"), &userdb.User{Name: "bob", Tenant: "a", PasswordHash: databaseHash, Rules: allowAll})
+				b.login("bob", databasePassword).Publish("$delayed/60/bob", "open", 1, true)
+				c := b.login("ann", databasePassword, asDevice...)
+				c.Subscribe("$exclusive/commands", 1)
+				c.Publish("$delayed/60/ann", "open", 1, true)
+				c.Close()
+				remove(b)
+				synctest.Wait()
+				b.put(ann("a"))
+				<-time.After(2 * time.Minute)
+				_, hasSession := b.server.Session("@a/device")
+				_, isHeld := b.server.ExclusiveHolder("$exclusive/a/commands")
+				if _, published := b.server.RetainedMessage("a/ann"); hasSession || isHeld || published {
+					t.Errorf("session: %t, exclusive subscription: %t, delayed message: %t", hasSession, isHeld, published)
+				}
+				if _, published := b.server.RetainedMessage("a/bob"); !published {
+					t.Error("another user's delayed message is lost")
+				}
+			})
+		})
+	}
+}
+
 func TestCertificatesOfADeletedUserStayRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

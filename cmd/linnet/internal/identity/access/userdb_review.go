@@ -71,12 +71,9 @@ func (a userReviewer) Review(previous, next *userdb.User, bulk bool) (warnings [
 			warn("can log in only with its password; to accept certificates too, set its login_method to any")
 		}
 	}
-	if old.Tenant != "" && next.Tenant != old.Tenant {
-		warn("has left tenant %s, where any durable sessions continue to queue messages and to hold their client IDs; "+
-			"delete them with linnet sessions delete --tenant %[1]s --username NAME", old.Tenant)
-		if slices.ContainsFunc(next.Certificates, func(c userdb.Certificate) bool { return c.ByTenant }) {
-			warn("still has certificates that tenant %s has issued; if it must lose access, revoke them with linnet certs revoke", old.Tenant)
-		}
+	hasLeftTenant := old.Tenant != "" && next.Tenant != old.Tenant
+	if hasLeftTenant && slices.ContainsFunc(next.Certificates, func(c userdb.Certificate) bool { return c.ByTenant }) {
+		warn("still has certificates that tenant %s has issued; if it must lose access, revoke them with linnet certs revoke", old.Tenant)
 	}
 	if why := a.tenantProblem(next); why != "" && (previous == nil || next.Tenant != old.Tenant || next.Operator != old.Operator) {
 		warn("cannot log in, because %s", why)
@@ -213,16 +210,16 @@ func (c currentReviewer) Review(previous, next *userdb.User, bulk bool) []string
 	return c.get().Review(previous, next, bulk)
 }
 
-func (c currentReviewer) BeforeDeletion(ctx context.Context, users []*userdb.User) (func(committed bool), error) {
+func (c currentReviewer) BeforeRemoval(ctx context.Context, deleted, moved []*userdb.User) (func(committed bool), error) {
 	p := c.get()
-	if err := errors.Join(p.recordTenantUsers(ctx, users), p.recordCertificateUsers(ctx, users)); err != nil {
+	if err := errors.Join(p.recordTenantUsers(ctx, deleted), p.recordCertificateUsers(ctx, deleted)); err != nil {
 		return nil, err
 	}
-	finish, err := p.prepareDeletion(ctx, users)
+	finish, err := p.prepareDeletion(ctx, slices.Concat(deleted, moved))
 	if err != nil {
 		return nil, err
 	}
-	for _, u := range users {
+	for _, u := range deleted {
 		c.a.setUserRemoved(u.Name, true)
 	}
 	return func(committed bool) {

@@ -67,7 +67,11 @@ func (r *routes) confirmChange(ctx context.Context, kind userdb.Kind, name strin
 	switch old := old.(type) {
 	case *userdb.User:
 		u, _ := next.(*userdb.User) // it has the type of old
-		return rest.Confirm(ctx, r.userEffects(old, u)...)
+		effects, err := r.userEffects(ctx, old, u)
+		if err != nil {
+			return err
+		}
+		return rest.Confirm(ctx, effects...)
 	case *userdb.Group:
 		g, _ := next.(*userdb.Group)
 		isNarrower = losesLink(old.Roles, g.Roles)
@@ -85,9 +89,12 @@ func (r *routes) confirmChange(ctx context.Context, kind userdb.Kind, name strin
 	return rest.Confirm(ctx, apitypes.PermissionsNarrowed.Counting(n, ""))
 }
 
-func (r *routes) userEffects(old, u *userdb.User) (effects []apitypes.Effect) {
+func (r *routes) userEffects(ctx context.Context, old, u *userdb.User) (effects []apitypes.Effect, err error) {
 	keepsOldPassword := u.KeepOldPassword != nil && *u.KeepOldPassword > 0
 	switch {
+	case old.Tenant != "" && u.Tenant != old.Tenant: // its sessions end, as after a deletion
+		effects, err = r.UserDeletionEffects(ctx, u.Name)
+		effects = slices.DeleteFunc(effects, func(e apitypes.Effect) bool { return e.Code == apitypes.UserDeleted })
 	case u.Disabled && !old.Disabled:
 		effects = append(effects, apitypes.UserDisabled.Of(u.Name), r.UserDisconnections(u.Name))
 	case u.PasswordHash != old.PasswordHash && old.PasswordHash != "" && !keepsOldPassword:
@@ -99,7 +106,7 @@ func (r *routes) userEffects(old, u *userdb.User) (effects []apitypes.Effect) {
 	if losesPermissions(old, u) {
 		effects = append(effects, apitypes.PermissionsNarrowed.Counting(1, ""))
 	}
-	return effects
+	return effects, err
 }
 
 // restrictsLogin reports whether a client that could log in as old may not as u, although the user is enabled.

@@ -95,7 +95,7 @@ func (db *DB) Import(ctx context.Context, progress func(Progress), f func(*Tx) e
 	if err := f(tx); err != nil {
 		return Progress{}, err
 	}
-	if err := db.writing(ctx, tx.finishImport); err != nil {
+	if err := db.writing(ctx, func() error { return tx.reportRemovals(tx.finishImport) }); err != nil {
 		return Progress{}, err
 	}
 	db.log.Info("imported into the user database", "created", run.progress.Created.Users, "replaced", run.progress.Replaced.Users)

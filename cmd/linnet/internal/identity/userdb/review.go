@@ -20,9 +20,9 @@ type Reviewer interface {
 	// Review returns warnings about a change. previous is nil for a new user, and next for a deleted one. If bulk is
 	// set, it must not query the network.
 	Review(previous, next *User, bulk bool) []string
-	// BeforeDeletion is called before a commit that deletes users, and can make it fail. finish is called with the outcome
-	// before any other change, and is followed by a recheck.
-	BeforeDeletion(ctx context.Context, users []*User) (finish func(committed bool), err error)
+	// BeforeRemoval is called before a commit that deletes users or moves them out of their tenant, and can make it fail.
+	// finish is called with the outcome before any other change, and is followed by a recheck.
+	BeforeRemoval(ctx context.Context, deleted, moved []*User) (finish func(committed bool), err error)
 }
 
 // maximumWarnings bounds the warnings of a transaction, which are sent in HTTP headers.
@@ -100,6 +100,9 @@ func (tx *Tx) review(key string, previous, r *record) {
 	var before *User
 	if previous != nil {
 		before = previous.user(key[1:])
+		if before.Tenant != "" && before.Tenant != r.Tenant {
+			tx.movedUsers = append(tx.movedUsers, &User{Name: before.Name, Tenant: before.Tenant, Version: before.Version})
+		}
 	}
 	tx.reviewUser(key, before, r.user(key[1:]))
 }

@@ -34,7 +34,9 @@ type Tx struct {
 	warnings []string
 	omitted  int // warnings beyond maximumWarnings
 
-	deletedUsers []*User // for the Reviewer, if there is one
+	// For the Reviewer, if there is one.
+	deletedUsers []*User
+	movedUsers   []*User // they leave their tenant; only Name, Tenant and Version are set, to the old values
 }
 
 // change is the old and new value of a record; nil means that it does not exist.
@@ -60,10 +62,7 @@ func (db *DB) Update(ctx context.Context, f func(*Tx) error) error {
 		if err := f(tx); err != nil {
 			return err
 		}
-		if tx.deletedUsers != nil {
-			return tx.commitDeletion()
-		}
-		return tx.commitUpdate()
+		return tx.reportRemovals(tx.commitUpdate)
 	})
 }
 
@@ -74,20 +73,23 @@ func (tx *Tx) commitUpdate() error {
 	return tx.commit()
 }
 
-// commitDeletion is commitUpdate for a transaction that deletes users.
-func (tx *Tx) commitDeletion() error {
+// reportRemovals calls commit, and notifies the Reviewer if that deletes users or takes them out of their tenant.
+func (tx *Tx) reportRemovals(commit func() error) error {
+	if tx.deletedUsers == nil && tx.movedUsers == nil {
+		return commit()
+	}
 	db := tx.db
-	finish, err := db.reviewer.BeforeDeletion(db.lifetime, tx.deletedUsers)
+	finish, err := db.reviewer.BeforeRemoval(db.lifetime, tx.deletedUsers, tx.movedUsers)
 	if err != nil {
 		return err
 	}
-	err = tx.commitUpdate()
+	err = commit()
 	finish(err == nil)
-	deleted := make([]*node, len(tx.deletedUsers))
-	for i, u := range tx.deletedUsers {
-		deleted[i] = &node{key: userPrefix + u.Name}
+	var removed []*node
+	for _, u := range slices.Concat(tx.deletedUsers, tx.movedUsers) {
+		removed = append(removed, &node{key: userPrefix + u.Name})
 	}
-	db.rechecks.request(deleted) // also for those that are not in the cache
+	db.rechecks.request(removed) // also for those that are not in the cache
 	return err
 }
 
