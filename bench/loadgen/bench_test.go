@@ -161,6 +161,14 @@ func TestDurableSessionsAreRemoved(t *testing.T) {
 	}
 }
 
+func TestReceiveRate(t *testing.T) {
+	t.Parallel()
+	res, err := Run(t.Context(), Config{Pattern: "p2p", URL: startTCP(t), Publishers: 1, QoS: 1, Count: 101, ReceiveRate: 2000})
+	if err != nil || !res.OK() || res.Received != 101 || res.Seconds < 0.05 {
+		t.Errorf("want 101 messages in at least 50 ms: %v, %+v", err, res)
+	}
+}
+
 // serverHook does nothing but to know its server.
 type serverHook struct{ server *mqtt.Server }
 
@@ -479,8 +487,8 @@ func TestProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p.memory() < 1<<20 || p.time() < 0 {
-		t.Errorf("%d bytes, %v", p.memory(), p.time())
+	if p.memory() < 1<<20 || p.anonymous() < 1<<19 || p.time() < 0 {
+		t.Errorf("%d bytes, %d anonymous, %v", p.memory(), p.anonymous(), p.time())
 	}
 	res, err := Run(t.Context(), Config{Pattern: "connect", URL: startTCP(t), Subscribers: 5, PID: os.Getpid()})
 	if err != nil || res.BrokerMemory < 1<<20 {

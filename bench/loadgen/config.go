@@ -65,6 +65,8 @@ type Config struct {
 	// Rate is messages (connect, wave: connections) per second of all publishers
 	// together, on a fixed schedule; 0 is as fast as the window allows.
 	Rate float64
+	// ReceiveRate, if not 0, is the most messages per second that a subscriber handles, where a pattern verifies their order.
+	ReceiveRate float64
 	// Count is the number of messages: per publisher, or, where messages are
 	// stored first (retained, offline), in total; in a wave, queued for each device.
 	Count int64
@@ -203,7 +205,7 @@ func (c *Config) validate() error {
 		return fmt.Errorf("the number of publishers, subscribers, topics and filters must not be negative")
 	case c.Deaf+c.Slow+c.Brisk > 0 && !slices.Contains([]string{"p2p", "fanout", "latency"}, c.Pattern):
 		return fmt.Errorf("-deaf, -slow and -brisk apply only to p2p, fanout and latency, not to %s", c.Pattern)
-	case c.Rate < 0 || c.Churn < 0 || c.Count < 0 || c.Duration < 0 || c.Warmup < 0 || c.Idle < 0 || c.IdleTimeout < 0 || c.AckDelay < 0:
+	case c.Rate < 0 || c.ReceiveRate < 0 || c.Churn < 0 || c.Count < 0 || c.Duration < 0 || c.Warmup < 0 || c.Idle < 0 || c.IdleTimeout < 0 || c.AckDelay < 0:
 		return fmt.Errorf("rate, count and durations must not be negative")
 	case c.Inflight < 1 || c.Inflight > 65535:
 		return fmt.Errorf("invalid in-flight limit %d; use 1 to 65535", c.Inflight)

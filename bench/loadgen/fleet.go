@@ -152,6 +152,7 @@ func (f *fleet) measure() {
 	f.rate(max(0, sent-warmup), from, to)
 	if f.broker != nil && res.Messages > 0 {
 		res.addMetric("disk writes per message", float64(to.written-from.written)/float64(res.Messages), "B")
+		res.addMetric("anonymous memory", float64(f.broker.anonymous()), "bytes")
 	}
 	res.Published, res.Expected, res.Duplicates, res.Corrupt = sent, sent, f.duplicates.Load(), f.corrupt.Load()
 	res.Received, res.Lost, res.Unacknowledged = f.delivered.Load()+res.Duplicates, sent-f.delivered.Load(), sent-f.acked.Load()

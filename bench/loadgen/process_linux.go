@@ -42,6 +42,9 @@ func (p *process) time() time.Duration {
 // peak returns the peak resident bytes since the process began.
 func (p *process) peak() int64 { return p.number("status", "VmHWM:") << 10 }
 
+// anonymous returns the resident bytes that no file backs. The kernel can drop the others when memory is short.
+func (p *process) anonymous() int64 { return p.number("status", "RssAnon:") << 10 }
+
 // written returns the bytes that the process has caused to be written to disk, in whole pages; see proc_pid_io(5).
 func (p *process) written() int64 { return p.number("io", "\nwrite_bytes:") }
 

@@ -19,6 +19,7 @@ func newProcess(pid int) (*process, error) {
 
 func (*process) time() time.Duration { return 0 }
 func (*process) memory() int64       { return 0 }
+func (*process) anonymous() int64    { return 0 }
 func (*process) written() int64      { return 0 }
 func (*process) peak() int64         { return 0 }
 

@@ -3,6 +3,7 @@ package loadgen
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/linnetmq/linnet/packets"
 )
@@ -16,6 +17,7 @@ type receiver struct {
 	shared bool // a shared subscription: other receivers may get the missing messages
 	first  int  // the publisher of sources[0]
 	from   []source
+	pace   pace // of Config.ReceiveRate; its start is when the previous message is done
 
 	received   atomic.Int64 // messages, duplicates included
 	duplicates atomic.Int64
@@ -45,6 +47,7 @@ type source struct {
 func newReceiver(b *bench, number int, c *conn, shared bool, first int, flows []*flow) *receiver {
 	r := &receiver{b: b, number: number, conn: c, shared: shared, first: first, from: make([]source, len(flows))}
 	r.pong = make(chan struct{}, 1) // at most one PINGREQ is outstanding
+	r.pace = newPace(b.cfg.ReceiveRate, 0, 1, 0)
 	for i, f := range flows {
 		r.from[i] = source{flow: f, edge: f.block}
 	}
@@ -60,6 +63,9 @@ func (r *receiver) packet(first byte, body []byte) error {
 			return fmt.Errorf("subscriber %d: PUBLISH: %w", r.number, err)
 		}
 		r.message(p)
+		if r.pace.interval > 0 {
+			return r.handleSlowly()
+		}
 	case packets.TypePubrel:
 		if len(body) < 2 {
 			return unexpected(first, body, r.conn.version)
@@ -85,6 +91,15 @@ func (r *receiver) message(p *packets.Publish) {
 	}
 	r.times = append(r.times, s.due)
 	r.order(&r.from[i], int64(s.number))
+}
+
+// handleSlowly spends the time of one message, and then acknowledges it.
+func (r *receiver) handleSlowly() error {
+	r.pace.start = max(r.pace.at(1), r.b.now()) // a late wake-up does not slow down the following messages
+	for r.b.now() < r.pace.start {
+		preciseSleep(time.Duration(r.pace.start - r.b.now()))
+	}
+	return r.batch(r.b.now())
 }
 
 // appendAck appends the PUBACK or PUBREC that a message requires.
