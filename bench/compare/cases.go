@@ -74,8 +74,8 @@ func (t times) fill(all []testCase) []testCase {
 		case "fleet":
 			c.Duration, c.Warmup = cmp.Or(c.Duration, t.fleet, fleetDuration), cmp.Or(c.Warmup, fleetWarmup)
 		default:
-			if c.Duration == 0 {
-				c.Duration = t.duration
+			if c.Count == 0 {
+				c.Duration = cmp.Or(c.Duration, t.duration)
 			}
 			c.Warmup = c.Duration / 4
 		}
@@ -85,6 +85,8 @@ func (t times) fill(all []testCase) []testCase {
 	}
 	return all
 }
+
+const qos0Batches = "p2p QoS 0, 256 B, 10 pairs"
 
 // pairCases are messages from one publisher to one subscriber each.
 func pairCases() []testCase {

@@ -49,6 +49,8 @@ const (
 	p99        = "p99 us"
 	p999       = "p99.9 us"
 	memory     = "memory MB"
+	anonymous  = "anonymous MB"
+	lost       = "lost"
 	peak       = "peak MB"
 	eachIdle   = "bytes/connection"
 	eachStored = "bytes/message"
@@ -81,6 +83,8 @@ var allColumns = []column{
 	{p99, latency(func(l *loadgen.Latency) float64 { return l.P99 }), true, "%.0f"},
 	{p999, latency(func(l *loadgen.Latency) float64 { return l.P999 }), true, "%.0f"},
 	{memory, func(r *loadgen.Result) float64 { return float64(r.BrokerMemory) / 1e6 }, true, "%.1f"},
+	{anonymous, func(r *loadgen.Result) float64 { return r.Figure("anonymous memory") / 1e6 }, true, "%.1f"},
+	{lost, func(r *loadgen.Result) float64 { return float64(r.Lost) }, true, "%.0f"},
 	{peak, func(r *loadgen.Result) float64 { return float64(r.BrokerPeak) / 1e6 }, true, "%.1f"},
 	{eachIdle, metricNamed("memory per connection"), true, "%.0f"},
 	{eachStored, metricNamed("memory per stored message"), true, "%.0f"},
@@ -117,7 +121,7 @@ var columnsOf = map[string][]string{
 	"wildcard": {subscribed, rate, cpu, memory},
 	"retained": {stored, rate, cpu, eachStored},
 	"wave":     {lastServed, deviceCPU, resumed, retries, p99Before, p99During, peak, othersCPU},
-	"fleet":    {cpu, p50, p99, queuedP50, queuedP99, written, memory, othersCPU},
+	"fleet":    {cpu, p50, p99, queuedP50, queuedP99, written, memory, anonymous, othersCPU},
 	"offline":  {queued, queuedP99, drained, cpu, memory},
 
 	stresserPattern: {rate, cpu, published, received},

@@ -183,7 +183,13 @@ func TestUsualRuns(t *testing.T) {
 // case of brokers that do.
 func TestCasesAreWhole(t *testing.T) {
 	t.Parallel()
-	all := cases(times{duration: time.Second, idle: time.Second})
+	for _, list := range []func(times) []testCase{cases, headlineCases} {
+		checkCases(t, list(times{duration: time.Second, idle: time.Second}))
+	}
+}
+
+func checkCases(t *testing.T, all []testCase) {
+	t.Helper()
 	brokers, err := readBrokers("")
 	if err != nil {
 		t.Fatal(err)

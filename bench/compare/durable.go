@@ -7,6 +7,11 @@ import (
 	"github.com/linnetmq/linnet/bench/loadgen"
 )
 
+const (
+	storedTogether = "durable, 16 publishers with 64 in flight"
+	storedSingly   = "durable, 1 publisher with 1 in flight"
+)
+
 // durableBrokers store queues on disk. docs/benchmarks/notes.md says what their acknowledgments guarantee.
 var durableBrokers = []string{"linnet-queues", "hivemq", "nats-fsync", "mosquitto-sqlite"}
 
@@ -18,7 +23,7 @@ func durableCases(t times) []testCase {
 			Config: loadgen.Config{Pattern: "offline", QoS: 1, Size: 256, Publishers: publishers, Inflight: inflight},
 		}
 	}
-	return []testCase{queue("durable, 16 publishers with 64 in flight", 16, 64), queue("durable, 1 publisher with 1 in flight", 1, 1)}
+	return []testCase{queue(storedTogether, 16, 64), queue(storedSingly, 1, 1)}
 }
 
 // calibrate warms a broker up with short runs, and returns how many messages it queues in the given time. A fixed

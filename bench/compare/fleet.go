@@ -55,7 +55,7 @@ var fleetSection = section{
 	id: "fleet", title: "A fleet of devices", brokers: fleetBrokers,
 	about: "15,000 devices with TLS, passwords and durable sessions send 5,000 single QoS 1 messages per second, and five of them reconnect each second. " +
 		"A backend with four durable sessions receives the messages through a shared subscription. Only Linnet delays the PUBACK until a message is on disk or the backend has acknowledged it. " +
-		"Its median latency includes [batching](../concepts/durability.md#batching). A run takes two minutes, so that it includes garbage collections, or 30 seconds for the smaller fleets.",
+		"Its time to PUBACK includes [batching](../concepts/durability.md#batching). A run takes two minutes, so that it includes garbage collections, or 30 seconds for the smaller fleets.",
 	rows: []pageRow{
 		{"CPU µs per message", durableFleet, cpu},
 		{"Median delivery latency in µs", durableFleet, p50},

@@ -51,7 +51,7 @@ func (b binaries) Set(s string) error {
 type options struct {
 	brokers, file, cases, out, stresser string
 	runs                                int
-	resume, page                        bool
+	resume, page, headlines             bool
 	times
 	bins binaries
 }
@@ -69,6 +69,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	fs.IntVar(&o.runs, "runs", 3, "number of runs per case and broker")
 	fs.BoolVar(&o.resume, "resume", false, "keep the existing results in results.json, and measure only the missing ones")
 	fs.BoolVar(&o.page, "page", false, "regenerate the page from results.json without measuring")
+	fs.BoolVar(&o.headlines, "headlines", false, "measure only the README's table, with its results in "+headlinesFile)
 	fs.DurationVar(&o.duration, "duration", 2*time.Second, "duration of each measurement")
 	fs.DurationVar(&o.fleet, "fleet-duration", fleetDuration, "duration of each measurement of a fleet")
 	fs.DurationVar(&o.rates, "rates-duration", ratesDuration, "duration of each measurement of the cases named rates")
@@ -82,12 +83,20 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	return o, nil
 }
 
+// allCases returns the cases from which -cases selects.
+func (o *options) allCases() []testCase {
+	if o.headlines {
+		return o.fill(headlineCases(o.times))
+	}
+	return append(o.fill(cases(o.times)), stresserCases(o.stresser)...)
+}
+
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	o, err := parse(args, stderr)
 	if err != nil {
 		return err
 	}
-	all := append(o.fill(cases(o.times)), stresserCases(o.stresser)...)
+	all := o.allCases()
 	chosen, err := selectCases(all, o.cases)
 	if err != nil {
 		return err
@@ -103,7 +112,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if !o.page && len(chosen) > 0 {
 		err = o.measure(ctx, report, chosen, brokers, stderr)
 	}
-	if !o.page && err == nil && includesFeatures(o.cases) {
+	if !o.page && !o.headlines && err == nil && includesFeatures(o.cases) {
 		err = report.measureFeatures(ctx, &o, stderr)
 	}
 	if len(report.Results) == 0 {
@@ -119,6 +128,11 @@ func (o *options) measure(ctx context.Context, r *report, chosen []testCase, bro
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // it is in the temporary directory
+	if o.headlines {                         // do not build the others
+		brokers = slices.DeleteFunc(slices.Clone(brokers), func(b broker) bool {
+			return !slices.ContainsFunc(chosen, func(c testCase) bool { return c.includes(&b) })
+		})
+	}
 	field, err := o.contenders(ctx, brokers, dir, stderr)
 	if err != nil {
 		return err

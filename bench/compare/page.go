@@ -34,6 +34,9 @@ func (r *report) printTables(w io.Writer) error {
 			return err
 		}
 	}
+	if r.headlines {
+		return write("README", r.headlinesQuote().rows)
+	}
 	return write("Targets", r.targets())
 }
 
@@ -46,7 +49,7 @@ func (r *report) save(dir string) error {
 	if err != nil {
 		return err
 	}
-	file := filepath.Join(dir, "results.json")
+	file := filepath.Join(dir, r.file())
 	if err := os.WriteFile(file+".new", append(b, '\n'), 0o644); err != nil { //nolint:gosec // documentation for everybody
 		return err
 	}
@@ -72,10 +75,13 @@ func (r *report) write(dir string) error {
 
 // files returns the plots and the page by path. Published results also appear in the pages that quote them.
 func (r *report) files(dir string) (map[string][]byte, error) {
-	plots := r.plots()
-	files := map[string][]byte{filepath.Join(dir, "README.md"): r.page(sortedKeys(plots))}
-	for name, content := range plots {
-		files[filepath.Join(dir, name)] = content
+	files := map[string][]byte{}
+	if !r.headlines {
+		plots := r.plots()
+		files[filepath.Join(dir, "README.md")] = r.page(sortedKeys(plots))
+		for name, content := range plots {
+			files[filepath.Join(dir, name)] = content
+		}
 	}
 	if filepath.Clean(dir) != filepath.FromSlash(publishedDir) {
 		return files, nil
@@ -101,7 +107,8 @@ const introduction = `# Benchmarks
 
 <!-- Written by "go run ./bench/compare" from results.json and notes.md; do not edit. -->
 
-Measured on %s with %s. Host: %s.
+This run measured Linnet at commit %s, on %s, with %s. Host: %s.
+**The [README's table](../../README.md#performance) is from a newer, shorter run.** Where both have a result, that one describes the current broker.
 
 Each result is the median of %d runs, and ± is half of their range. The brokers take turns, and every run starts a new process with logging off and high
 queue limits. Message rates are measured for about %s.
@@ -137,7 +144,7 @@ func (r *report) usualRuns() int {
 // page is the Markdown page.
 func (r *report) page(plots []string) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, introduction, r.Date, r.Go, r.Machine, r.usualRuns(), r.Duration)
+	fmt.Fprintf(&b, introduction, r.Commit, r.Date, r.Go, r.Machine, r.usualRuns(), r.Duration)
 	for i := range sections {
 		s := &sections[i]
 		rows := r.comparison(s)
@@ -209,8 +216,14 @@ func (r *report) comparison(s *section) [][]string {
 // medianCell returns a broker's median, marked if it is the best or has faults.
 func (r *report) medianCell(broker string, c *testCase, col column) string {
 	switch v, measured := r.median(broker, c.Name, col); {
-	case col.name == written && measured: // the only metric for which 0 is a result, and the best one
+	case col.name == written && measured: // 0 is a result, and the best one
 		return col.text(v)
+	case col.name == lost && measured && r.faultsOf(broker, c.Name) == "":
+		return "**0**"
+	case col.name == lost && measured && v > 0:
+		return col.text(v)
+	case col.name == lost && measured: // the median hides a run with a fault
+		return "(0)"
 	case v <= 0:
 		return "-"
 	case r.faultsOf(broker, c.Name) != "":

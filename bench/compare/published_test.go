@@ -5,15 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"testing"
 )
 
 // publishedReport returns the results in the repository, and makes its root the working directory.
-func publishedReport(t *testing.T) *report {
+func publishedReport(t *testing.T, flags ...string) *report {
 	t.Helper()
 	t.Chdir("../..")
-	o, err := parse([]string{"-page"}, os.Stderr)
+	o, err := parse(append(flags, "-page"), os.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +20,7 @@ func publishedReport(t *testing.T) *report {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := newReport(&o, o.fill(cases(o.times)), brokers)
+	r, err := newReport(&o, o.allCases(), brokers)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,9 +52,7 @@ func TestPublishedResultsAreOneCompleteRun(t *testing.T) {
 			t.Errorf("%s was measured at %s, and the run began at %s", b.Name, version, r.Commit)
 		}
 	}
-	var shown []pageRow
 	for i := range sections {
-		shown = append(shown, sections[i].rows...)
 		for _, row := range sections[i].rows {
 			for _, name := range r.columnsOf(&sections[i]) {
 				if !r.has(name, row.name, 3) {
@@ -69,11 +66,6 @@ func TestPublishedResultsAreOneCompleteRun(t *testing.T) {
 			if n := len(r.outputsOf(c.line)); n < 3 {
 				t.Errorf("%s has %d runs, want three", c.line, n)
 			}
-		}
-	}
-	for _, quoted := range headlineRows {
-		if !slices.ContainsFunc(shown, func(row pageRow) bool { return row.name == quoted.name && row.column == quoted.column }) {
-			t.Errorf("the README has %q, but the page does not", quoted.label)
 		}
 	}
 }

@@ -6,13 +6,13 @@ import (
 	"math"
 	"os"
 	"slices"
-	"strings"
 )
 
 // Other pages quote the published results only in tables, which this file writes.
 
 const (
 	publishedDir = "docs/benchmarks"
+	readmePage   = "README.md"
 	sizingPage   = "docs/scale/sizing.md"
 	featuresPage = "docs/reference/benchmarks-features.md"
 )
@@ -21,18 +21,24 @@ const (
 type quote struct {
 	page, id string
 	rows     [][]string
+	about    string   // text before the commands
 	commands []string // those that measure the rows
 }
 
 // mark returns the paragraph that precedes the table and its commands.
 func (q *quote) mark() string {
-	return fmt.Sprintf("<!-- %s: \"go run ./bench/compare -page\" writes this; do not edit. -->\n\n", q.id)
+	flags := "-page"
+	if q.page == readmePage {
+		flags = "-headlines -page"
+	}
+	return fmt.Sprintf("<!-- %s: \"go run ./bench/compare %s\" writes this; do not edit. -->\n\n", q.id, flags)
 }
 
 // text returns three paragraphs: the mark, the table and the commands.
 func (q *quote) text() []byte {
 	b := bytes.NewBufferString(q.mark())
 	writeTable(b, q.rows)
+	b.WriteString(q.about)
 	bullet := ""
 	if len(q.commands) > 1 {
 		bullet = "- "
@@ -44,12 +50,15 @@ func (q *quote) text() []byte {
 	return b.Bytes()
 }
 
-// quotes returns the tables of all handwritten pages.
+// quotes returns the tables that handwritten pages have from this report.
 func (r *report) quotes() ([]quote, error) {
+	if r.headlines {
+		return []quote{r.headlinesQuote()}, nil
+	}
+	run := [][]string{{"Date", "Commit", "Host"}, {r.Features.Date, r.Features.Commit, r.Features.Machine}}
 	all := []quote{
-		{"README.md", "headlines", r.headlines(), []string{headlinesCommand()}},
-		{sizingPage, "workloads", r.workloads(), []string{commandFor(fleetSection.selector())}},
-		{featuresPage, "run", [][]string{{"Date", "Commit", "Host"}, {r.Features.Date, r.Features.Commit, r.Features.Machine}}, []string{commandFor(featurePart)}},
+		{page: sizingPage, id: "workloads", rows: r.workloads(), commands: []string{commandFor(fleetSection.selector())}},
+		{page: featuresPage, id: "run", rows: run, commands: []string{commandFor(featurePart)}},
 	}
 	for i := range features {
 		q, err := r.featureQuote(&features[i])
@@ -82,52 +91,6 @@ func (r *report) quotingPages() (map[string][]byte, error) {
 		pages[q.page] = slices.Concat(before, q.text(), paragraphs[2])
 	}
 	return pages, nil
-}
-
-// headlineRows are the rows of the README. Each is also on the page.
-var headlineRows = []pageRow{
-	{"50 TLS devices: CPU µs per message", durableBackend.caseName(50), cpu},
-	{"The same: memory in MB, including the binary's pages", durableBackend.caseName(50), memory},
-	{"15,000 TLS devices and a back end that keeps up, so that few messages need a write: CPU µs per message", durableFleet, cpu},
-	{"The same: median delivery latency in µs", durableFleet, p50},
-	{"3,000 TLS devices and an offline subscriber, so that Linnet syncs every message: CPU µs per message", syncedFleet, cpu},
-	{"Stored messages/s, 1,024 in flight", "durable, 16 publishers with 64 in flight", queued},
-	{"Stored messages/s, one at a time", "durable, 1 publisher with 1 in flight", queued},
-	{"QoS 0 messages/s, in batches", "p2p QoS 0, 256 B, 10 pairs", rate},
-}
-
-// headlinesCommand returns the command for only those sections that the README quotes.
-func headlinesCommand() string {
-	var selectors []string
-	for i := range sections {
-		selector := sections[i].selector()
-		if slices.ContainsFunc(headlineRows, func(row pageRow) bool { return isOnPage(selector, row.name) }) {
-			selectors = append(selectors, selector)
-		}
-	}
-	return commandFor("'" + strings.Join(selectors, ";") + "'")
-}
-
-// headlines returns the README's table.
-func (r *report) headlines() [][]string {
-	shown := []string{"linnet", "mosquitto", "flashmq"}
-	rows := [][]string{{""}, {"Syncs to disk before PUBACK, unless the receiver has already acknowledged", "Yes", "No", "No"}}
-	for _, name := range shown {
-		rows[0] = append(rows[0], product(name))
-	}
-	for _, p := range headlineRows {
-		c, row := r.caseNamed(p.name), []string{p.label}
-		measured := r.brokersFor(c)
-		for _, name := range shown {
-			cell := ""
-			if i := slices.IndexFunc(measured, func(b broker) bool { return product(b.Name) == product(name) }); i >= 0 {
-				cell = r.medianCell(measured[i].Name, c, columnNamed(p.column))
-			}
-			row = append(row, cell)
-		}
-		rows = append(rows, row)
-	}
-	return rows
 }
 
 // workloads returns the sizing guide's table.

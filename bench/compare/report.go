@@ -27,10 +27,11 @@ type report struct {
 	Results  []measurement     `json:"results"`
 	Features featureRun        `json:"features,omitzero"`
 
-	cases   []testCase // all defined cases
-	brokers []broker   // all defined brokers
-	notes   string     // commentary on the results
-	began   featureRun // the date, host and commit of this process, before its results change the working tree
+	headlines bool       // it is the README's run
+	cases     []testCase // all defined cases
+	brokers   []broker   // all defined brokers
+	notes     string     // commentary on the results
+	began     featureRun // the date, host and commit of this process, before its results change the working tree
 }
 
 // measurement is the result of one run.
@@ -45,7 +46,7 @@ type measurement struct {
 func newReport(o *options, all []testCase, brokers []broker) (*report, error) {
 	r := &report{
 		Date: time.Now().UTC().Format(time.DateOnly), Machine: machine(), Go: runtime.Version(), Commit: commit(),
-		Versions: map[string]string{}, Duration: o.duration.String(), cases: all, brokers: brokers,
+		Versions: map[string]string{}, Duration: o.duration.String(), headlines: o.headlines, cases: all, brokers: brokers,
 	}
 	r.began = featureRun{Date: r.Date, Machine: r.Machine, Commit: r.Commit}
 	notes, err := os.ReadFile(filepath.Join(o.out, "notes.md"))
@@ -56,7 +57,7 @@ func newReport(o *options, all []testCase, brokers []broker) (*report, error) {
 	if !o.resume && !o.page {
 		return r, nil
 	}
-	b, err := os.ReadFile(filepath.Join(o.out, "results.json"))
+	b, err := os.ReadFile(filepath.Join(o.out, r.file()))
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && o.resume:
 		return r, nil
@@ -64,9 +65,17 @@ func newReport(o *options, all []testCase, brokers []broker) (*report, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal(b, r); err != nil {
-		return nil, fmt.Errorf("results.json: %w", err)
+		return nil, fmt.Errorf("%s: %w", r.file(), err)
 	}
 	return r, nil
+}
+
+// file returns the name of the results file.
+func (r *report) file() string {
+	if r.headlines {
+		return headlinesFile
+	}
+	return "results.json"
 }
 
 // has reports whether a run was measured.

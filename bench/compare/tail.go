@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -13,8 +12,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/bench/loadgen"
-	"github.com/linnetmq/linnet/internal/client"
-	"github.com/linnetmq/linnet/packets"
 )
 
 const baseTail = "tail: 20,000 msg/s, QoS 1"
@@ -67,25 +64,6 @@ func keepConnecting(ctx context.Context, i *instance) error {
 		return nil // canceled by the end of the measurement
 	}
 	return err
-}
-
-// fillStore stores 100,000 retained messages of 256 random bytes.
-func fillStore(ctx context.Context, i *instance) error {
-	c, err := client.Dial(ctx, client.Options{URL: i.url, Inflight: 1000})
-	if err != nil {
-		return err
-	}
-	defer func() { _ = c.Close() }() // everything is acknowledged by then
-	pk := packets.Publish{QoS: 1, Retain: true, Payload: make([]byte, 256)}
-	var last *client.Flow
-	for n := range 100_000 {
-		pk.Topic = "kept/" + strconv.Itoa(n)
-		_, _ = rand.Read(pk.Payload) // crypto/rand never fails
-		if last, err = c.Start(ctx, &pk); err != nil {
-			return err
-		}
-	}
-	return last.Wait(ctx)
 }
 
 // keepBackingUp makes Linnet create backups continuously.
