@@ -132,9 +132,11 @@ func (r *runner) shellWithBroker(ctx context.Context, text string) error {
 		return err
 	}
 	defer release()
-	if strings.Contains(text, "linnet listeners add") { // its listener and its users must not affect other blocks
-		r = &runner{repository: r.repository, broker: r.broker, work: r.work, data: "linnet-data-" + port}
+	data, err := os.MkdirTemp(r.work, "data") // what one block stores, such as users, must not affect the others
+	if err != nil {
+		return err
 	}
+	r = &runner{repository: r.repository, broker: r.broker, work: r.work, data: filepath.Base(data)}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	var out strings.Builder

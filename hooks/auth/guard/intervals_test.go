@@ -14,7 +14,7 @@ import (
 	"github.com/linnetmq/linnet/test/ratetest"
 )
 
-// The rates are the defaults, as in docs/guides/users.md.
+// The rates are the defaults, as in docs/guides/limits.md.
 func TestNoIntervalExceedsALoginRate(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
