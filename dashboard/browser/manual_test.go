@@ -48,7 +48,7 @@ func TestManualSearch(t *testing.T) {
 			"why are messages dropped?": "Why messages are dropped",
 			"tls":                       "TLS and mTLS",
 			"password":                  "Password files",
-			"kafka":                     "Kafka bridge",
+			"kafka bridge":              "Kafka bridge",
 			"lets encrypt":              "Automatic certificates (ACME)",
 			"0x97":                      "0x97 Quota exceeded (3)",
 			"flapping":                  "flapping",
