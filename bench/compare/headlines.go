@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,7 +49,7 @@ func headlineCases(t times) []testCase {
 	}
 	fleet := func(name string) testCase {
 		c := reuse(name, fleetBrokers...)
-		c.Config.Duration, c.Config.Warmup = cmp.Or(t.rates, ratesDuration), ratesWarmup
+		c.Config.Duration, c.Config.Warmup = 2*t.duration, ratesWarmup
 		return c
 	}
 	home := fleet(durableBackend.caseName(50))
