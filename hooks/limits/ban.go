@@ -5,16 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/wholefile"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -88,11 +85,20 @@ type Bans struct {
 	server atomic.Pointer[mqtt.Server] // that enforces the bans; nil unless it has tenants
 
 	mu        sync.Mutex
-	bans      map[banKey]*Ban
-	changed   []func()  // change callbacks
-	nextPrune time.Time // when expired bans are next removed
+	bans      map[banKey]*banEntry
+	inFile    []*banEntry // in the order of the file; write drops those that have ended
+	changed   []func()    // change callbacks
+	nextPrune time.Time   // when expired bans are next removed
 
 	writing sync.Mutex // one file at a time; taken before mu
+	text    []byte     // the buffer for the file
+}
+
+// banEntry is a ban in a list.
+type banEntry struct {
+	Ban            // never changed
+	text    []byte // its form in the file, so that a change does not encode all the others again
+	removed bool
 }
 
 // Limits on the number of automatic bans and on the names in them, which are untrusted
@@ -101,36 +107,6 @@ const (
 	maximumAutomatic      = 1 << 16
 	maximumAutomaticNames = 1 << 10
 )
-
-// bansFile is the content of the file.
-type bansFile struct {
-	Bans []Ban `json:"bans"`
-}
-
-// OpenBans reads the list from a JSON file, which is created by the first ban if
-// it does not exist.
-func OpenBans(path string) (*Bans, error) {
-	b := &Bans{path: path}
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return b, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read bans: %w", err)
-	}
-	var content bansFile
-	d := json.NewDecoder(strings.NewReader(string(text)))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&content); err != nil {
-		return nil, fmt.Errorf("read bans: %s: %w", path, err)
-	}
-	for i := range content.Bans {
-		if err := b.put(content.Bans[i]); err != nil {
-			return nil, fmt.Errorf("read bans: %s: ban %d: %w", path, i+1, err)
-		}
-	}
-	return b, nil
-}
 
 // Add puts a ban into effect, replacing one with the same criteria, and writes
 // the list. If writing fails, the ban still applies until the server stops.
@@ -161,8 +137,7 @@ func (b *Bans) Remove(ban Ban) (found bool, err error) {
 		return false, fmt.Errorf("unban: %w", err)
 	}
 	b.mu.Lock()
-	_, found = b.bans[k]
-	delete(b.bans, k)
+	found = b.removeLocked(k)
 	b.mu.Unlock()
 	if !found {
 		return false, nil
@@ -177,7 +152,7 @@ func (b *Bans) List() []Ban {
 	active := make([]*Ban, 0, len(b.bans))
 	for _, ban := range b.bans {
 		if ban.active(now) {
-			active = append(active, ban)
+			active = append(active, &ban.Ban)
 		}
 	}
 	b.mu.Unlock() // entries are replaced, never changed, and connecting clients must not wait for the sorting
@@ -238,7 +213,7 @@ func (b *Bans) findIn(tenant, clientID, username string, addr netip.Addr, automa
 			for _, network := range networks {
 				found := b.bans[banKey{id, user, network, tenant}]
 				if found != nil && (found.TenantID == "" || found.TenantID == tenantID) && found.active(now) && (automatic || !found.Automatic) {
-					return *found, true
+					return found.Ban, true
 				}
 			}
 		}
@@ -253,6 +228,12 @@ func (b *Bans) put(ban Ban) error {
 	if err != nil {
 		return err
 	}
+	entry := &banEntry{Ban: ban}
+	if b.path != "" && !ban.Automatic {
+		if entry.text, err = json.MarshalIndent(ban, banIndent, "  "); err != nil {
+			return err
+		}
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if ban.Automatic && len(b.bans) >= maximumAutomatic {
@@ -262,10 +243,23 @@ func (b *Bans) put(ban Ban) error {
 		return fmt.Errorf("the client ID and username total %d bytes, but an automatic ban allows at most %d", names, maximumAutomaticNames)
 	}
 	if b.bans == nil {
-		b.bans = make(map[banKey]*Ban)
+		b.bans = make(map[banKey]*banEntry)
 	}
-	b.bans[k] = &ban
+	b.removeLocked(k)
+	b.bans[k] = entry
+	if entry.text != nil {
+		b.inFile = append(b.inFile, entry)
+	}
 	return nil
+}
+
+func (b *Bans) removeLocked(k banKey) (found bool) {
+	entry, found := b.bans[k]
+	if found {
+		entry.removed = true
+		delete(b.bans, k)
+	}
+	return found
 }
 
 // pruneLocked removes expired bans, once a minute.
@@ -276,7 +270,7 @@ func (b *Bans) pruneLocked(now time.Time) {
 	b.nextPrune = now.Add(time.Minute)
 	for k, ban := range b.bans {
 		if !ban.active(now) {
-			delete(b.bans, k)
+			b.removeLocked(k)
 		}
 	}
 }
@@ -295,22 +289,4 @@ func (b *Bans) notify() {
 	for _, f := range callbacks {
 		f()
 	}
-}
-
-// write replaces the file, if the list has one.
-func (b *Bans) write() error {
-	if b.path == "" {
-		return nil
-	}
-	b.writing.Lock()
-	defer b.writing.Unlock()
-	content := bansFile{Bans: slices.DeleteFunc(b.List(), func(ban Ban) bool { return ban.Automatic })}
-	text, err := json.MarshalIndent(content, "", "  ")
-	if err != nil {
-		return fmt.Errorf("write bans: %w", err)
-	}
-	if err := wholefile.Replace(b.path, append(text, '\n'), wholefile.Own); err != nil {
-		return fmt.Errorf("write bans: %w", err)
-	}
-	return nil
 }

@@ -41,7 +41,7 @@ func (b *Bans) removeAll(matches func(*Ban) bool) error {
 	b.mu.Lock()
 	for i := range found {
 		k, _ := found[i].key() // it was valid when it was added
-		delete(b.bans, k)
+		b.removeLocked(k)
 	}
 	b.mu.Unlock()
 	return b.write()
