@@ -23,22 +23,34 @@ func Changes(from, to *Config) []Change {
 	same, live := sameListeners(from, to), ListenersNeedRestart(from, to) == ""
 	waits := needsRestart(from, to)
 	from = from.alignedWith(to)
-	old := map[string]string{}
-	from.keys().walk("", func(path string, k *Key) { old[path] = comparisonKey(k.Value) })
-	to.keys().walk("", func(path string, k *Key) {
-		inList := strings.Contains(path, "[")
+	old, isListeners := map[string]Value{}, func(list string) bool { return list == "listeners" }
+	from.keys().walkInto("", isListeners, func(path string, k *Key) { old[path] = k.Value })
+	to.keys().walkInto("", isListeners, func(path string, k *Key) {
 		switch {
 		case path == "listeners" && (!same || !live):
 			all = append(all, Change{path, live})
-		case strings.Count(path, "[") > 1:
-			// reported by the inner list
-		case path == "listeners", inList && (!live || !strings.HasPrefix(path, "listeners[")):
+		case path == "listeners", strings.HasPrefix(path, "listeners[") && !live:
 			// reported by its elements, or by the list
-		case old[path] != comparisonKey(k.Value):
+		case differ(old[path], k.Value):
 			all = append(all, Change{path, !waits(path)})
 		}
 	})
 	return all
+}
+
+// differ reports whether two values of one key differ. Groups never do, only their keys.
+func differ(a, b Value) bool {
+	from, isList := a.(*mappingList)
+	to, _ := b.(*mappingList)
+	if !isList {
+		return comparisonKey(a) != comparisonKey(b)
+	}
+	for i := range min(from.length(), to.length()) {
+		if !from.sameElement(i, to, i) {
+			return true
+		}
+	}
+	return from.length() != to.length()
 }
 
 // Affects reports whether one of the keys is in one of the sections.
@@ -88,7 +100,7 @@ func (s *Scalar) copy(v Value) {
 // such as alarms.mail or webhooks[0].
 func (c *Config) Fingerprint(section string) [sha256.Size]byte {
 	h := sha256.New()
-	c.keys().walk("", func(path string, k *Key) {
+	c.keys().walkInto("", func(list string) bool { return inSection(list, section) || inSection(section, list) }, func(path string, k *Key) {
 		if !isUnder(path, []string{section}) {
 			return
 		}

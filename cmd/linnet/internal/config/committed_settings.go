@@ -158,8 +158,8 @@ func (c *Config) copySettings(from *Config, selected func(path string) bool) {
 }
 
 func (ks Keys) copySelected(from Keys, selected func(path string) bool) {
-	from.walk("", func(path string, k *Key) {
-		if !selected(path) || strings.Contains(path, "[") {
+	from.walkInto("", func(string) bool { return false }, func(path string, k *Key) {
+		if !selected(path) {
 			return
 		}
 		switch to := ks.find(path).Value.(type) {

@@ -56,7 +56,7 @@ type Config struct {
 	copies    map[string]string // see WithCopies
 	own       *ownFiles         // nil before WithCommitted
 	pending   pendingListeners
-	text      *[]byte          // see Text; a pointer, so that printing a Config shows no secrets
+	text      *fileText        // see Text; a pointer, so that printing a Config shows no secrets
 	environ   *[]string        // the variables that were applied on top of text
 	positions map[string]Place // where each path was given
 	tagged    []string         // the settings and entries that use envTag, as in StoredChange.ID

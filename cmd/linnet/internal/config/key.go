@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -116,6 +117,13 @@ type mappingList struct {
 
 func (b *mappingList) reset() { b.def() }
 
+// sameElement reports whether element i has the same values as element j of another list of its type.
+func (b *mappingList) sameElement(i int, other *mappingList, j int) bool {
+	element := func(l *mappingList, i int) any { return reflect.ValueOf(l.list).Elem().Index(i).Addr().Interface() }
+	return reflect.DeepEqual(element(b, i), element(other, j)) || // much faster than building the keys
+		allValues(b.at(i)) == allValues(other.at(j))
+}
+
 // ignored is a value that a file may hold but that is never read.
 type ignored struct{ declared }
 
@@ -194,16 +202,21 @@ var pathToEnvironment = strings.NewReplacer(".", "_", "[", "_", "]", "")
 // walk calls f for every key below ks with its path; lists are walked element
 // by element.
 func (ks Keys) walk(path string, f func(path string, k *Key)) {
+	ks.walkInto(path, func(string) bool { return true }, f)
+}
+
+// walkInto is like walk, but skips the elements of the lists that it does not enter, and so does not build their keys.
+func (ks Keys) walkInto(path string, enters func(list string) bool, f func(path string, k *Key)) {
 	for i := range ks {
 		k := &ks[i]
 		at := join(path, k.Name)
 		f(at, k)
 		switch v := k.Value.(type) {
 		case *group:
-			v.keys.walk(at, f)
+			v.keys.walkInto(at, enters, f)
 		case *mappingList:
-			for j := range v.length() {
-				v.at(j).walk(Element(at, j), f)
+			for j := 0; j < v.length() && enters(at); j++ {
+				v.at(j).walkInto(Element(at, j), enters, f)
 			}
 		}
 	}

@@ -71,10 +71,13 @@ func (l List) Names(c *Config) (all []string) {
 func (l List) values(c *Config) (all []string) {
 	list := l.in(c)
 	for i := range list.length() {
-		all = append(all, valuesUnder(list.at(i), func(string) bool { return true }))
+		all = append(all, allValues(list.at(i)))
 	}
 	return all
 }
+
+// allValues returns a string that differs when the value of any of the keys does.
+func allValues(ks Keys) string { return valuesUnder(ks, func(string) bool { return true }) }
 
 // Clone returns a copy that can be validated, and whose lists can be changed, while c is in use.
 func (c *Config) Clone() *Config {
@@ -93,7 +96,7 @@ func (c *Config) Text() []byte {
 	if c.Imported != nil {
 		return c.Imported.Text
 	}
-	return *cmp.Or(c.text, new([]byte))
+	return cmp.Or(c.text, new(fileText)).raw
 }
 
 // FileIsEmpty reports whether c is from a file that had nothing but white space, as after a failed deployment.

@@ -31,7 +31,7 @@ func parsePartly(from source, name string, raw []byte, environ []string) (*Confi
 		return nil, err
 	}
 	c := Default()
-	c.FileName, c.text = name, &raw
+	c.FileName, c.text = name, &fileText{raw: raw}
 	d := &decoder{file: name, positions: c.positions, expands: true, source: from}
 	d.document(text, "", Group(c.keys()))
 	c.tagged = c.ownersOf(d.expanded)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -22,17 +23,12 @@ type EffectiveEntry struct {
 
 // Effective returns the entries that c has. They keep their comments if they are stored, or are unchanged in the file.
 func (l List) Effective(c *Config) (all []EffectiveEntry) {
-	written := map[string]string{} // by value
-	if file, err := ReadList(l, c.FileName, c.Text()); err == nil {
-		for i, value := range l.values(file.config) {
-			if i < len(file.entries) && !usesAnchors(file.entries[i].node) && !usesEnvTag(file.entries[i].node) {
-				written[value] = file.entries[i].Text
-			}
-		}
-	}
-	list, values := l.in(c), l.values(c)
+	list, file := l.in(c), cmp.Or(c.text, new(fileText)).written(l)
 	for i, name := range l.Names(c) {
-		e := EffectiveEntry{Name: name, Source: l.Source(c, i), Text: written[values[i]]}
+		e := EffectiveEntry{Name: name, Source: l.Source(c, i)}
+		if written, ok := file.entries[name]; ok && list.sameElement(i, file.list, written.index) {
+			e.Text = written.text
+		}
 		if j := c.Stored().index(string(l), name); j >= 0 && e.Source == SourceStored && c.Stored()[j].Base != partialBase {
 			e.Text = c.Stored()[j].Text
 		} else if e.Text == "" {

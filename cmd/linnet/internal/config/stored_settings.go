@@ -87,9 +87,10 @@ func (c *Config) sourceAt(place Place) string {
 
 // TrackFlags returns a function that records the settings that have changed since the call as set by flags.
 func (c *Config) TrackFlags() (done func()) {
-	before := c.Values()
+	hasFlags := func(list string) bool { return !slices.Contains(Lists, List(list)) }
+	before := c.valuesIn(hasFlags)
 	return func() {
-		for path, value := range c.Values() {
+		for path, value := range c.valuesIn(hasFlags) {
 			if old, ok := before[path]; ok && old != value {
 				c.positions[path] = Place{flag: true}
 			}

@@ -8,9 +8,12 @@ import (
 
 // Values returns all scalars and string lists as text, by key path, without
 // secrets.
-func (c *Config) Values() map[string]string {
+func (c *Config) Values() map[string]string { return c.valuesIn(func(string) bool { return true }) }
+
+// valuesIn is like Values, with only some of the lists.
+func (c *Config) valuesIn(enters func(list string) bool) map[string]string {
 	all := map[string]string{}
-	c.keys().walk("", func(path string, k *Key) {
+	c.keys().walkInto("", enters, func(path string, k *Key) {
 		if isSetting(k) {
 			all[path] = maskedValue(k)
 		}

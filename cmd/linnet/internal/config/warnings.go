@@ -71,7 +71,7 @@ func hasTrailingSpace(value string) bool { return strings.TrimRight(value, trail
 
 // hasKey reports whether a path is that of a key.
 func (c *Config) hasKey(wanted string) (found bool) {
-	c.keys().walk("", func(path string, _ *Key) { found = found || path == wanted })
+	c.keys().walkInto("", func(list string) bool { return inSection(wanted, list) }, func(path string, _ *Key) { found = found || path == wanted })
 	return found
 }
 

@@ -27,39 +27,31 @@ func (f *listFile) Manage(o *rest.Options) {
 	f.bridgeTester().Manage(o)
 }
 
-// each calls visit for every entry that can be edited, as a list with only that entry. It returns why saving would fail.
-func (f *listFile) each(list config.List, cfg *config.Config, visit func(text *config.ListText, source string)) (err error) {
-	for _, e := range list.Effective(cfg) {
-		single, failed := list.Single(e.Text)
-		err = cmp.Or(err, failed)
-		if failed == nil {
-			visit(single, e.Source)
-		}
-	}
-	return cmp.Or(f.checkWritable(cfg), err)
-}
-
 // Read implements rest.RuleFile.
 func (f *listFile) Read() apitypes.WrittenRules {
 	cfg := f.reloader.config()
-	found := apitypes.WrittenRules{File: cfg.FileName, Rules: []apitypes.WrittenRule{}}
-	found.ReadOnly = errorText(f.each(config.RuleList, cfg, func(text *config.ListText, source string) {
-		r := text.Entries()[0]
-		found.Rules = append(found.Rules, apitypes.WrittenRule{Name: r.Name, Enabled: r.Enabled, Text: r.Text, Source: source})
-	}))
+	found := apitypes.WrittenRules{File: cfg.FileName, Rules: []apitypes.WrittenRule{}, ReadOnly: errorText(f.checkWritable(cfg))}
+	for i, e := range config.RuleList.Effective(cfg) {
+		found.Rules = append(found.Rules, apitypes.WrittenRule{Name: e.Name, Enabled: cfg.Rules[i].Enabled, Text: e.Text, Source: e.Source})
+	}
 	return found
 }
 
 // ReadList implements rest.ListFile.
 func (f *listFile) ReadList(key string) apitypes.ConfigEntries {
-	cfg := f.reloader.config()
-	found := apitypes.ConfigEntries{File: cfg.FileName}
-	found.ReadOnly = errorText(f.each(config.List(key), cfg, func(text *config.ListText, source string) {
+	cfg, list := f.reloader.config(), config.List(key)
+	found, readOnly := apitypes.ConfigEntries{File: cfg.FileName}, f.checkWritable(cfg)
+	for _, e := range list.Effective(cfg) {
+		text, err := list.Single(e.Text)
+		if readOnly = cmp.Or(readOnly, err); err != nil {
+			continue
+		}
 		masked, err := text.Masked(0)
 		found.Entries = append(found.Entries, apitypes.ConfigEntry{
-			Name: text.Entries()[0].Name, Text: masked, Source: source, Restricted: errorText(cmp.Or(err, text.CheckEditable(0))),
+			Name: e.Name, Text: masked, Source: e.Source, Restricted: errorText(cmp.Or(err, text.CheckEditable(0))),
 		})
-	}))
+	}
+	found.ReadOnly = errorText(readOnly)
 	return found
 }
 
