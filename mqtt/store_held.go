@@ -42,8 +42,6 @@ const (
 	// holdSilence is the pause after which a client's commit may be held. A client that sends as soon as it has a reply
 	// would lose throughput.
 	holdSilence = 5 * time.Millisecond
-	// sharedSyncRate is the number of commits per second from which holdTime collects several.
-	sharedSyncRate = 800
 )
 
 type heldCommit struct {
@@ -57,7 +55,7 @@ type heldCommit struct {
 }
 
 func (h *heldCommits) init(s *Server) {
-	h.server, h.batching.Mode, h.batching.Rate = s, socket.ForcedBatching(), sharedSyncRate
+	h.server, h.batching.Mode = s, socket.ForcedBatching()
 	h.timer.Expired = h.releaseDue
 }
 

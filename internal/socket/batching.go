@@ -12,9 +12,7 @@ import (
 //
 // All times must come from one monotonic clock. The zero value is inactive.
 type Batching struct {
-	// These are set before the first use.
-	Rate int32        // the packets per second that activate it
-	Mode BatchingMode // for tests
+	Mode BatchingMode // for tests; it is set before the first use
 
 	window      atomic.Int64 // the number of the current batchingWindow
 	count       atomic.Int32 // packets in that window
@@ -25,13 +23,12 @@ type Batching struct {
 const (
 	// quietSilence is how long a client must have been silent to be quiet.
 	quietSilence = 50 * time.Millisecond
-	// Batching is active for batchingTime after two consecutive windows at its Rate. One would let a
+	// Batching is active for batchingTime after two consecutive windows at batchingRate. One would let a
 	// single burst activate it, as when all the devices of a home answer a command.
 	batchingWindow = 100 * time.Millisecond
 	batchingTime   = 500 * time.Millisecond
-
-	// fleetRate is the rate from which a Loop is under load, and defers acknowledgments.
-	fleetRate = 2500
+	// batchingRate is the number of packets per second from which a delay of a few milliseconds collects several.
+	batchingRate = 800
 )
 
 // BatchingMode overrides the measurement of the load. If it is not empty, every client counts as quiet.
@@ -71,7 +68,7 @@ func (b *Batching) Count(now time.Duration) {
 		b.window.Store(window)
 		b.count.Store(0)
 	}
-	enough := b.Rate / int32(time.Second/batchingWindow)
+	const enough = int32(batchingRate * batchingWindow / time.Second)
 	if b.count.Load() < enough && b.count.Add(1) == enough && b.confirmedIn.Swap(window+1) == window {
 		b.activeUntil.Store(int64(now + batchingTime))
 	}

@@ -18,7 +18,7 @@ func TestBatchingNeedsSustainedLoad(t *testing.T) {
 		{"500 per second", 5000, 2 * time.Millisecond, false},
 		{"1,000 per second", 200, time.Millisecond, true},
 	} {
-		b := Batching{Rate: 800}
+		var b Batching
 		var now time.Duration
 		for range tt.packets {
 			b.Count(now)

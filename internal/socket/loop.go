@@ -90,7 +90,7 @@ type worker struct {
 
 // Start starts the loop, which runs until the poller is closed or fails.
 func (l *Loop) Start() {
-	l.running, l.Batching.Mode, l.Batching.Rate = 1, ForcedBatching(), fleetRate
+	l.running, l.Batching.Mode = 1, ForcedBatching()
 	if l.Defers {
 		l.deferred = newDeferredPoller(l.Poller)
 	}
