@@ -77,7 +77,7 @@ type SubscriptionPage struct {
 	// Next is the cursor for the next page, or "" on the last page.
 	Next string
 	// Total is the number of subscriptions that match the query, or -1 if counting them would require
-	// scanning every session.
+	// scanning every session, as it can after the first page for a Topic.
 	Total int
 }
 
@@ -98,12 +98,12 @@ func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
 		offset = max(0, q.Offset)
 	}
 	list := subscriptionList{
-		limit: offset + limit + 1, after: after, order: q.Order, search: strings.ToLower(q.Search), tenant: q.Tenant,
+		limit: offset + limit + 1, after: after, order: q.Order, search: strings.ToLower(q.Search), tenant: q.Tenant, registry: s.registry,
 	}
 	switch {
 	case q.ClientID != "":
 		if sess := s.registry.find(q.ClientID); sess != nil {
-			list.session(sess, 0, q.Topic)
+			list.session(sess, q.Topic)
 		}
 	case q.Filter != "":
 		filter := cmp.Or(s.Prefixes().ParseFilter(q.Filter).Topic, q.Filter)
@@ -114,11 +114,9 @@ func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
 			return true
 		})
 	case q.Topic != "":
-		for _, sub := range s.tenants.trueMatches(s.index.Match(q.Topic, nil), q.Topic) {
-			list.entry(sub)
-		}
+		list.matching(s, q.Topic)
 	default:
-		list.server(s)
+		list.server(s, "")
 	}
 	return list.page(s, &q, limit, offset), nil
 }
@@ -140,8 +138,23 @@ func (q *SubscriptionQuery) validate() error {
 	return nil
 }
 
-// server adds the subscriptions of all sessions, starting at the cursor.
-func (l *subscriptionList) server(s *Server) {
+// manyPages is the length of a listing from which it is cheaper to scan the sessions once than to sort all matches for each page.
+const manyPages = 8
+
+// matching adds the subscriptions that match a topic.
+func (l *subscriptionList) matching(s *Server, topic string) {
+	matches := s.index.Match(topic, nil)
+	if isPastInline := l.after != nil && l.after.N >= 0; isPastInline && l.order == SubscriptionsAnyOrder && len(matches) > manyPages*l.limit {
+		l.server(s, topic)
+		return
+	}
+	for _, sub := range s.tenants.trueMatches(matches, topic) {
+		l.entry(sub)
+	}
+}
+
+// server adds the subscriptions of all sessions, starting at the cursor. topic is as for session.
+func (l *subscriptionList) server(s *Server, topic string) {
 	ordered := l.order != SubscriptionsAnyOrder
 	first := 0
 	if !ordered && l.after != nil {
@@ -152,7 +165,7 @@ func (l *subscriptionList) server(s *Server) {
 	for i := first; i < registryShards; i++ {
 		shard = appendShard(shard[:0], i)
 		for _, sess := range shard {
-			l.session(sess, i, "")
+			l.session(sess, topic)
 		}
 		if !ordered && l.full() {
 			l.partial = true
@@ -165,20 +178,21 @@ func (l *subscriptionList) server(s *Server) {
 // subscriptionList collects the subscriptions for one page, in sort order.
 type subscriptionList struct {
 	selection[*subscription]
-	order   SubscriptionOrder
-	search  string // in lower case
-	tenant  string
-	total   int
-	partial bool // total is incomplete
+	registry *registry
+	order    SubscriptionOrder
+	search   string // in lower case
+	tenant   string
+	total    int
+	partial  bool // total is incomplete
 }
 
 // session adds the subscriptions of a session that match a topic, or all of them if topic is "".
-func (l *subscriptionList) session(s *session, shard int, topic string) {
+func (l *subscriptionList) session(s *session, topic string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.subscriptions.all(func(sub *subscription) {
 		if _, filter, _ := topics.SplitShare(sub.plain()); topic == "" || (topics.Match(filter, topic) && !sub.isFalseMatch(topic)) {
-			l.add(sub, shard)
+			l.add(sub)
 		}
 	})
 }
@@ -186,11 +200,11 @@ func (l *subscriptionList) session(s *session, shard int, topic string) {
 // entry adds an entry of the topic index or, for a shared subscription, its subscribers.
 func (l *subscriptionList) entry(sub *subscription) {
 	if sub.group == nil {
-		l.add(sub, 0)
+		l.add(sub)
 		return
 	}
 	for _, m := range sub.group.subscribers.all() {
-		l.add(m, 0)
+		l.add(m)
 	}
 }
 
@@ -204,13 +218,13 @@ func (l *subscriptionList) finds(sub *subscription, clientID string) bool {
 	return strings.Contains(strings.ToLower(filter), l.search) || strings.Contains(strings.ToLower(clientID), l.search)
 }
 
-func (l *subscriptionList) add(sub *subscription, shard int) {
+func (l *subscriptionList) add(sub *subscription) {
 	if !sub.session.isOfTenant(l.tenant) {
 		return
 	}
-	at := rank{N: int64(shard), Filter: sub.filter}
+	at := rank{Filter: sub.filter}
 	if sub.session != nil {
-		at.ID = sub.session.clientID
+		at.N, at.ID = int64(l.registry.shardNumber(sub.session.clientID)), sub.session.clientID //nolint:gosec // it is small
 	} else if sub.inline != nil {
 		at.N = -int64(sub.inline.key)
 	}
