@@ -58,9 +58,7 @@ func (c *Client) refuseResume(err error) {
 		c.keepStream().Refuse(reason)
 		return
 	}
-	for _, notify := range c.hooks().onConnectRefused {
-		notify(c, err)
-	}
+	c.reportRefusal(err)
 }
 
 // prepareResume restores the state of an authenticated connection, and checks all that can fail before it is attached.

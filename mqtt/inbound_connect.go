@@ -407,9 +407,7 @@ func (in *inbound) refuseConnect(err error) error {
 		c.refuseResume(err)
 		return err
 	}
-	for _, notify := range c.hooks().onConnectRefused {
-		notify(c, err)
-	}
+	c.reportRefusal(err)
 	code := codeFor(err)
 	ack := &packets.Connack{Code: code}
 	switch {
@@ -428,6 +426,12 @@ func (in *inbound) refuseConnect(err error) error {
 	}
 	_ = c.appendPacket(ack) // the connection is closed either way
 	return err
+}
+
+func (c *Client) reportRefusal(err error) {
+	for _, notify := range c.hooks().onConnectRefused {
+		notify(c, err)
+	}
 }
 
 // publicReason returns the Reason String for a rejected client. Details of authentication and ACL failures

@@ -29,7 +29,11 @@ func (in *inbound) handlePackets(b []byte) (used int, err error) {
 			return used, err
 		}
 		if n+size > in.maximumPacketSize {
-			return used, errPacketSize("", uint(n+size), uint(in.maximumPacketSize))
+			err := errPacketSize("", uint(n+size), uint(in.maximumPacketSize))
+			if in.session() == nil && packets.Type(first>>4) == packets.TypeConnect {
+				in.client.reportRefusal(err) // without a CONNACK, because its version is unknown
+			}
+			return used, err
 		}
 		if used+n+size > len(b) {
 			return used, in.handlePartial(first, b[used+n:], n+size)

@@ -289,18 +289,21 @@ func importStatus(err error) int {
 	return http.StatusInternalServerError
 }
 
+// inputTimeout is how long an import may pause, as when the program that writes it waits for a query.
+const inputTimeout = time.Hour
+
 // deadlineReader sets a new deadline for every read.
 type deadlineReader struct {
 	io.Reader
 	control *http.ResponseController
 }
 
-// Read reads within responseTimeout.
+// Read reads within inputTimeout.
 func (p *deadlineReader) Read(b []byte) (int, error) {
-	_ = p.control.SetReadDeadline(time.Now().Add(responseTimeout)) // fails only if the reader has no deadlines
+	_ = p.control.SetReadDeadline(time.Now().Add(inputTimeout)) // fails only if the reader has no deadlines
 	n, err := p.Reader.Read(b)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		err = fmt.Errorf("no input for %v; save slow input to a file, and import that", responseTimeout)
+		err = fmt.Errorf("no input for %v; save slow input to a file, and import that", inputTimeout)
 	}
 	return n, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strconv"
 	"time"
@@ -94,14 +95,22 @@ func (f *pubFlags) run(ctx context.Context, flags *pflag.FlagSet, std cli.Stream
 	f.debugf(std.Err, "connected")
 	err = f.send(ctx, c, pk, std)
 	if err != nil {
-		return errors.Join(withACLHint(err), c.Close())
+		return errors.Join(withVersionHint(withACLHint(err), o.Version), c.Close())
 	}
 	if f.qos > 0 {
 		f.debugf(std.Err, "the broker has acknowledged every message")
 	}
 	timeoutCtx, cancel := context.WithTimeout(ctx, disconnectTimeout)
 	defer cancel()
-	return c.Disconnect(timeoutCtx, packets.CodeNormalDisconnection)
+	return withVersionHint(c.Disconnect(timeoutCtx, packets.CodeNormalDisconnection), o.Version)
+}
+
+// withVersionHint explains a connection that was closed while publishing, which is how MQTT 3 refuses a message.
+func withVersionHint(err error, v packets.Version) error {
+	if _, broken := errors.AsType[*net.OpError](err); v != packets.V5 && (broken || errors.Is(err, io.EOF)) {
+		return fmt.Errorf("%w; the broker has closed the connection, perhaps because the message is too large or not allowed; with -V 5, it can give the reason", err)
+	}
+	return err
 }
 
 // disconnectTimeout is how long the broker may take to close the connection.

@@ -85,6 +85,9 @@ func (r *routes) registerImport() {
 		})
 }
 
+// maximumDiscarded is how much of a refused import is still read.
+const maximumDiscarded = 64 << 20
+
 func (r *routes) importAll(ctx context.Context, in *importInput) (*struct{ Body importResult }, error) {
 	kind := strings.ToLower(in.request.Header("Content-Type"))
 	in.Merge = in.Merge || strings.HasPrefix(kind, passwdType)
@@ -103,7 +106,7 @@ func (r *routes) importAll(ctx context.Context, in *importInput) (*struct{ Body 
 		return rest.Confirm(ctx, im.effects()...)
 	})
 	if err != nil && !errors.Is(err, errDryRun) {
-		_, _ = io.Copy(io.Discard, in) // a client that is still sending would see a reset instead of the response
+		_, _ = io.CopyN(io.Discard, in, maximumDiscarded) // a client that is still sending would see a reset instead of the response
 		return nil, r.problem(err)
 	}
 	result := importResult(im.result())
