@@ -11,6 +11,9 @@ import (
 // ErrClosed is returned after Disconnect or Close.
 var ErrClosed = errors.New("the client is closed")
 
+// ErrClosedByServer is returned when a server closes the connection without a DISCONNECT.
+var ErrClosedByServer = errors.New("the server closed the connection")
+
 // ErrNoAnswer is returned when a server closes the connection instead of sending CONNACK.
 var ErrNoAnswer = errors.New("the server closed the connection without responding; this port may use another protocol, such as TLS")
 

@@ -26,7 +26,7 @@ func (c *Client) read() {
 // describeEOF turns the end of the stream into a descriptive error.
 func describeEOF(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the server closed the connection")
+		return ErrClosedByServer
 	}
 	return err
 }

@@ -107,8 +107,8 @@ func (f *pubFlags) run(ctx context.Context, flags *pflag.FlagSet, std cli.Stream
 
 // withVersionHint explains a connection that was closed while publishing, which is how MQTT 3 refuses a message.
 func withVersionHint(err error, v packets.Version) error {
-	if _, broken := errors.AsType[*net.OpError](err); v != packets.V5 && (broken || errors.Is(err, io.EOF)) {
-		return fmt.Errorf("%w; the broker has closed the connection, perhaps because the message is too large or not allowed; with -V 5, it can give the reason", err)
+	if _, broken := errors.AsType[*net.OpError](err); v != packets.V5 && (broken || errors.Is(err, client.ErrClosedByServer)) {
+		return fmt.Errorf("%w; the message may be too large or not allowed; with -V 5, the broker can give the reason", err)
 	}
 	return err
 }
