@@ -2,7 +2,6 @@ package rest
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"math"
 	"net/http"
@@ -22,8 +21,8 @@ import (
 type Bans interface {
 	// List returns the active bans, newest first.
 	List() []apitypes.Ban
-	// Add applies a ban, replacing any with the same criteria.
-	Add(apitypes.Ban) error
+	// Add applies bans, replacing any with the same criteria.
+	Add(...apitypes.Ban) error
 	// Remove deletes the ban with the given criteria; found is false if there is none.
 	Remove(apitypes.Ban) (found bool, err error)
 }
@@ -160,11 +159,12 @@ func (api *banAPI) banListedClients(ctx context.Context, in *struct{ Body bulkBa
 	}); err != nil {
 		return nil, err
 	}
+	all := slices.Repeat([]apitypes.Ban{b}, len(ids))
 	for i, id := range ids {
-		b.ClientID = id
-		if err := api.bans.Add(b); err != nil {
-			return nil, problemOf(fmt.Errorf("%d of %d client IDs were banned: %w", i, len(ids), err))
-		}
+		all[i].ClientID = id
+	}
+	if err := api.bans.Add(all...); err != nil {
+		return nil, problemOf(err)
 	}
 	return respond(bannedClients{len(ids)}), nil
 }

@@ -24,13 +24,13 @@ func (m *memoryBans) List() []apitypes.Ban {
 	return slices.Clone(m.list)
 }
 
-func (m *memoryBans) Add(b apitypes.Ban) error {
-	if b.ClientID == "fail" {
+func (m *memoryBans) Add(bans ...apitypes.Ban) error {
+	if slices.ContainsFunc(bans, func(b apitypes.Ban) bool { return b.ClientID == "fail" }) {
 		return errors.New("no criteria")
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.list = append(m.list, b)
+	m.list = append(m.list, bans...)
 	return nil
 }
 

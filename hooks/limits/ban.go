@@ -108,9 +108,23 @@ const (
 	maximumAutomaticNames = 1 << 10
 )
 
-// Add puts a ban into effect, replacing one with the same criteria, and writes
-// the list. If writing fails, the ban still applies until the server stops.
-func (b *Bans) Add(ban Ban) error {
+// Add puts bans into effect, each replacing one with the same criteria, and writes the list once. It skips those
+// that are invalid. If writing fails, the bans still apply until the server stops.
+func (b *Bans) Add(bans ...Ban) error {
+	var invalid error
+	isChanged := false // automatic bans are not written, and do not disconnect
+	for i := range bans {
+		err := b.add(bans[i])
+		invalid, isChanged = cmp.Or(invalid, err), isChanged || err == nil && !bans[i].Automatic
+	}
+	if !isChanged {
+		return invalid
+	}
+	b.notify()
+	return errors.Join(invalid, b.write())
+}
+
+func (b *Bans) add(ban Ban) error {
 	if ban.Created.IsZero() {
 		ban.Created = time.Now().UTC().Truncate(time.Second) //arch:ok it is shown and written, and nothing is timed by it
 	}
@@ -123,11 +137,7 @@ func (b *Bans) Add(ban Ban) error {
 	if err := b.put(ban); err != nil {
 		return fmt.Errorf("ban: %w", err)
 	}
-	if ban.Automatic {
-		return nil
-	}
-	b.notify()
-	return b.write()
+	return nil
 }
 
 // Remove lifts the ban with the criteria of the one given; found is false if there is none.

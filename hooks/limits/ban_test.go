@@ -130,6 +130,24 @@ func TestBansSurvive(t *testing.T) {
 	}
 }
 
+func TestSeveralBansAreAddedTogether(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "bans.json")
+	bans, err := limits.OpenBans(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := bans.Add(limits.Ban{ClientID: "a"}, limits.Ban{}, limits.Ban{ClientID: "b"}, limits.Ban{ClientID: "a", Reason: "again"}); err == nil {
+		t.Error("a ban without criteria was accepted")
+	}
+	if bans, err = limits.OpenBans(path); err != nil {
+		t.Fatal(err)
+	}
+	if a, _ := bans.Find("a", "", netip.Addr{}); len(bans.List()) != 2 || a.Reason != "again" {
+		t.Errorf("the file has %+v", bans.List())
+	}
+}
+
 func TestBansFileInvalid(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{

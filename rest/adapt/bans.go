@@ -19,6 +19,12 @@ func (b bans) List() []apitypes.Ban {
 	return all
 }
 
-func (b bans) Add(ban apitypes.Ban) error { return b.list.Add(limits.Ban(ban)) }
+func (b bans) Add(added ...apitypes.Ban) error {
+	all := make([]limits.Ban, len(added))
+	for i := range added {
+		all[i] = limits.Ban(added[i])
+	}
+	return b.list.Add(all...)
+}
 
 func (b bans) Remove(ban apitypes.Ban) (found bool, err error) { return b.list.Remove(limits.Ban(ban)) }

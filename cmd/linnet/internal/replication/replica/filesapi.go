@@ -27,9 +27,9 @@ type sharedBans struct {
 	mu sync.Mutex // one change at a time
 }
 
-// Add adds a ban and replicates it.
-func (b *sharedBans) Add(ban apitypes.Ban) error {
-	return b.change(func() error { return b.Bans.Add(ban) })
+// Add adds bans and replicates them.
+func (b *sharedBans) Add(bans ...apitypes.Ban) error {
+	return b.change(func() error { return b.Bans.Add(bans...) })
 }
 
 // Remove removes a ban and replicates the change.
