@@ -9,7 +9,7 @@ var mysqlItems = []item{
 	{
 		release: "0.9", name: "usernames in MySQL", find: looseUsersQuery,
 		text: "a name must now match its column exactly, including case and accents; correct the clients that spell theirs differently, " +
-			"or write the condition as username IN (${username})",
+			"or write the condition as username = ${username} COLLATE utf8mb4_general_ci",
 	},
 }
 
