@@ -108,7 +108,7 @@ const introduction = `# Benchmarks
 <!-- Written by "go run ./bench/compare" from results.json and notes.md; do not edit. -->
 
 This run measured Linnet at commit %s, on %s, with %s. Host: %s.
-**The [README's table](../../README.md#performance) is from a newer, shorter run.** Where both have a result, that one describes the current broker.
+**The [README's table](../../README.md#performance) is from a newer, shorter run.** Where both have a result, use the README's. The hosts differ in speed, so compare only ratios.
 
 Each result is the median of %d runs, and ± is half of their range. The brokers take turns, and every run starts a new process with logging off and high
 queue limits. Message rates are measured for about %s.
