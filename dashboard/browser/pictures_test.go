@@ -69,12 +69,13 @@ func TestPictures(t *testing.T) {
 		{"rule", "#/rule/hot", "light", 1280, 566, func() {
 			p.until("an open message", `{ const e = all('.examples summary').slice(1, 6).find((e) => e.innerText.includes('passed')); e?.click(); return Boolean(e); }`)
 		}},
+		{"phone", "#/overview", "dark", 390, 688, func() { p.see(".state", slowClient) }},
+		// This one is last, because every later page would mention its unsaved changes.
 		{"bridge", "#/bridge?filter=greenhouse/%2B/climate/temperature", "light", 1280, 750, func() {
 			p.fill("Target", "sql")
 			p.fill("Statement", "INSERT INTO readings (at, house, temp)\nVALUES (${at}, ${topic[1]}, ${payload.temp})")
 			p.see(".output", "NULL)")
 		}},
-		{"phone", "#/overview", "dark", 390, 688, func() { p.see(".state", slowClient) }},
 	} {
 		p.run(chromedp.EmulateViewport(picture.width, picture.height))
 		p.theme(picture.scheme)
