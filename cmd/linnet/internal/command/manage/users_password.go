@@ -78,7 +78,7 @@ func (c objectCommands) passwd() *cobra.Command {
 			case password.generate:
 				return password.print(c.std, args[0], f.json)
 			case endOld:
-				return c.report(f, args[0], "has no valid old password")
+				return c.report(f, args[0], "accepts only its current password")
 			}
 			return c.report(f, args[0], "has a new password")
 		})
