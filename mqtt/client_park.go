@@ -11,7 +11,6 @@ import (
 
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/socket"
-	"github.com/linnetmq/linnet/packets"
 )
 
 // Idle connections are parked to save memory. The reader goroutine exits, and a single poller that watches
@@ -250,10 +249,7 @@ const minimumTraffic = 5
 // hasTraffic reports whether that many messages have arrived since the last call.
 func (p *parker) hasTraffic() bool {
 	before := p.publishes
-	p.publishes = 0
-	for i := range p.server.stats.shards {
-		p.publishes += p.server.stats.shards[i].received[packets.TypePublish].Load()
-	}
+	p.publishes = p.server.stats.receivedPublishes()
 	return p.publishes-before >= minimumTraffic
 }
 

@@ -241,6 +241,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte, resume
 	} else if err := in.prepareResume(resumed); err != nil {
 		return err
 	}
+	s.repair.totals.beforeConnect(s, c.sessionExpiry, c.will.Load())
 	var changes storeChanges
 	until := time.Now().Add(inputWaitTime)
 	a, err := s.attach(c, pk.CleanStart, until)

@@ -240,6 +240,13 @@ func (c *counters) sentPublish(shard uint32, qos byte, bytes int) {
 	s.sentBytes[packets.TypePublish].Add(int64(bytes))
 }
 
+func (c *counters) receivedPublishes() (n int64) {
+	for i := range c.shards {
+		n += c.shards[i].received[packets.TypePublish].Load()
+	}
+	return n
+}
+
 func (c *counters) refuse(code packets.Code) { c.refused[code].Add(1) }
 
 func (c *counters) connect() {

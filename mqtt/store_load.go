@@ -119,17 +119,6 @@ func (s *Server) lastSeen() time.Time {
 	}
 }
 
-// storeTotals stores the statistics and the time at which the server was last alive.
-func (s *Server) storeTotals() { s.commitLazily(s.totalsTx()) }
-
-func (s *Server) totalsTx() StoreTx {
-	tx := s.options.Store.Begin()
-	var totals Stats
-	s.stats.fill(&totals)
-	tx.PutTotals(s.lastSeen(), &totals)
-	return tx
-}
-
 // deferredLoad is cleanup work found by loadStore. It waits for Serve, because it calls hooks.
 type deferredLoad struct {
 	expired []*session // sessions that expired while the server was down
@@ -402,7 +391,3 @@ func (s *Server) loadSession(from *StoredSession, lived time.Time) *session {
 		Will: from.Will, Listener: from.Listener, Remote: from.Remote,
 	}, b, since.Equal(lived))
 }
-
-// crashUncertainty is how long a server may have run after it last stored its totals. A session that was connected during
-// a crash expires that much later, so that it never expires early.
-const crashUncertainty = maintainInterval + time.Second

@@ -19,6 +19,7 @@ type storeRepair struct {
 	wasFull     atomic.Bool   // a commit found the store full, and it may still be
 	rollingBack atomic.Bool   // rollbacks is not empty
 	wake        chan struct{} // capacity 1; signals that the store has recovered
+	totals      totalsWriter
 
 	mu        sync.Mutex
 	topics    map[string]struct{}    // topics whose retained message must be rewritten
@@ -163,7 +164,7 @@ func (r *storeRepair) run() {
 		if s.options.Store.Err() != nil {
 			continue
 		}
-		s.storeTotals()
+		r.totals.tick(s)
 		s.updateEpoch()
 		if !s.storeRefuses() {
 			r.wasFull.Store(false)

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -64,6 +65,36 @@ func TestQoS2FlowsAreCompletedAfterExpiryAndRestart(t *testing.T) {
 				testkit.ExpectNothing(t, sc.ConnectDurable("c"))
 			})
 		})
+	}
+}
+
+// An idle server stores its totals once a minute, until a client connects whose session is timed from its disconnection.
+func TestIdleServerRarelyWrites(t *testing.T) {
+	for idle := time.Second; idle < 3*time.Minute; idle += 11 * time.Second {
+		for _, uptime := range []time.Duration{0, time.Second, 40 * time.Second} { // of that client; 0 if there is none
+			synctest.Test(t, func(t *testing.T) {
+				d := testkit.NewDisk()
+				s := d.NewServer(t, nil)
+				mqtttest.Dial(t, s, testkit.DurableConnect(packets.V311, "forever"))
+				firstWrite := time.Now().Add(5 * time.Second)
+				testkit.Advance(5*time.Second + idle)
+				pk := testkit.DurableConnect(packets.V5, "c")
+				if pk.Properties.SessionExpiryInterval = 4; uptime > 0 {
+					mqtttest.Dial(t, s, pk)
+					testkit.Advance(uptime)
+				}
+				store := d.Store(t) // the server has crashed
+				state, err := store.Load()
+				if err = errors.Join(err, store.Close()); err != nil {
+					t.Fatal(err)
+				}
+				if want := firstWrite.Add(idle.Truncate(time.Minute)); uptime == 0 && !state.At.Equal(want) {
+					t.Errorf("after %v, the last write was at %v, want %v", idle, state.At, want)
+				}
+				testkit.Advance(3900 * time.Millisecond)
+				testkit.ExpectPresent(t, mqtttest.Dial(t, d.NewServer(t, nil), pk), uptime > 0)
+			})
+		}
 	}
 }
 
