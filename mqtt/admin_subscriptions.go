@@ -98,7 +98,7 @@ func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
 		offset = max(0, q.Offset)
 	}
 	list := subscriptionList{
-		limit: offset + limit + 1, after: after, order: q.Order, search: strings.ToLower(q.Search), tenant: q.Tenant, registry: s.registry,
+		limit: offset + limit + 1, after: after, order: q.Order, search: strings.ToLower(q.Search), tenant: q.Tenant,
 	}
 	switch {
 	case q.ClientID != "":
@@ -138,17 +138,19 @@ func (q *SubscriptionQuery) validate() error {
 	return nil
 }
 
-// manyPages is the length of a listing from which it is cheaper to scan the sessions once than to sort all matches for each page.
-const manyPages = 8
-
-// matching adds the subscriptions that match a topic.
+// matching adds the subscriptions that match a topic. If they are too many to sort for each page, they are listed by shard, and
+// the later pages continue one scan of the sessions.
 func (l *subscriptionList) matching(s *Server, topic string) {
-	matches := s.index.Match(topic, nil)
-	if isPastInline := l.after != nil && l.after.N >= 0; isPastInline && l.order == SubscriptionsAnyOrder && len(matches) > manyPages*l.limit {
+	ordered := l.order != SubscriptionsAnyOrder
+	if !ordered && l.after != nil && l.after.N > 0 {
 		l.server(s, topic)
 		return
 	}
-	for _, sub := range s.tenants.trueMatches(matches, topic) {
+	matches := s.tenants.trueMatches(s.index.Match(topic, nil), topic)
+	if !ordered && len(matches) > maximumPage && (l.after == nil || l.after.N < 0) {
+		l.shards = s.registry
+	}
+	for _, sub := range matches {
 		l.entry(sub)
 	}
 }
@@ -157,8 +159,8 @@ func (l *subscriptionList) matching(s *Server, topic string) {
 func (l *subscriptionList) server(s *Server, topic string) {
 	ordered := l.order != SubscriptionsAnyOrder
 	first := 0
-	if !ordered && l.after != nil {
-		first = int(min(max(l.after.N, 0), registryShards))
+	if l.shards = s.registry; !ordered && l.after != nil {
+		first = int(min(max(l.after.N-1, 0), registryShards))
 	}
 	var shard []*session
 	appendShard := s.shardReader(l.tenant)
@@ -178,12 +180,12 @@ func (l *subscriptionList) server(s *Server, topic string) {
 // subscriptionList collects the subscriptions for one page, in sort order.
 type subscriptionList struct {
 	selection[*subscription]
-	registry *registry
-	order    SubscriptionOrder
-	search   string // in lower case
-	tenant   string
-	total    int
-	partial  bool // total is incomplete
+	shards  *registry // if not nil, the list is sorted by shard before ClientID
+	order   SubscriptionOrder
+	search  string // in lower case
+	tenant  string
+	total   int
+	partial bool // total is incomplete
 }
 
 // session adds the subscriptions of a session that match a topic, or all of them if topic is "".
@@ -224,7 +226,9 @@ func (l *subscriptionList) add(sub *subscription) {
 	}
 	at := rank{Filter: sub.filter}
 	if sub.session != nil {
-		at.N, at.ID = int64(l.registry.shardNumber(sub.session.clientID)), sub.session.clientID //nolint:gosec // it is small
+		if at.ID = sub.session.clientID; l.shards != nil {
+			at.N = int64(l.shards.shardNumber(at.ID)) + 1
+		}
 	} else if sub.inline != nil {
 		at.N = -int64(sub.inline.key)
 	}

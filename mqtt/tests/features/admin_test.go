@@ -307,6 +307,35 @@ func TestSubscriptionsPageByPage(t *testing.T) {
 	}
 }
 
+func TestPopularTopicIsListedInOneScan(t *testing.T) {
+	t.Parallel()
+	const n = 10_100
+	s := mqtttest.NewServer(t, manySessions(n))
+	for i := range n {
+		subs := []packets.Subscription{{Filter: []string{"a/b", "a/+", "#"}[i%3]}, {Filter: "other"}}
+		if _, err := s.SubscribeClient(fmt.Sprintf("c%04d", i), subs, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	q, listed, seen := mqtt.SubscriptionQuery{Topic: "a/b", Limit: 1000}, 0, map[string]bool{}
+	for more := true; more; more = q.After != "" {
+		page, err := s.Subscriptions(q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if counted := page.Total == n; counted != (q.After == "") {
+			t.Errorf("after %d subscriptions, the total is %d", listed, page.Total)
+		}
+		for i := range page.Subscriptions {
+			seen[page.Subscriptions[i].ClientID] = true
+		}
+		listed, q.After = listed+len(page.Subscriptions), page.Next
+	}
+	if listed != n || len(seen) != n {
+		t.Errorf("%d subscriptions of %d clients, want %d", listed, len(seen), n)
+	}
+}
+
 // A search that finds next to nothing gives the caller a word now and then.
 func TestSessionsAreSearchedIncrementally(t *testing.T) {
 	t.Parallel()
