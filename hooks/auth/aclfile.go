@@ -245,7 +245,12 @@ func (a *aclRule) isAt(r *Request) bool {
 	return r.in(a.network)
 }
 
-// parseACL parses all lines, so that the error lists every invalid one.
+// maximumInvalidLines ends the parsing of a file that is probably no ACL.
+const maximumInvalidLines = 100
+
+var errManyInvalidLines = fmt.Errorf("stopped after %d invalid lines; check that this is the right file", maximumInvalidLines)
+
+// parseACL continues after an invalid line, so that the error lists them all.
 func parseACL(name string, text []byte) ([]*aclRule, error) {
 	rules := []*aclRule{}
 	var wrong []error
@@ -263,6 +268,9 @@ func parseACL(name string, text []byte) ([]*aclRule, error) {
 	scanner.Buffer(nil, maximumLine)
 	n := 0
 	for scanner.Scan() {
+		if len(wrong) == maximumInvalidLines {
+			return nil, errors.Join(append(wrong, errManyInvalidLines)...)
+		}
 		n++
 		line := strings.TrimSpace(scanner.Text())
 		if isComment(line) {

@@ -1,6 +1,7 @@
 package auth_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -56,6 +57,16 @@ func TestACLErrorsNameTheLikelySyntax(t *testing.T) {
 	} {
 		if _, err := auth.ParseACL("acl.conf", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: have %v, want %q in it", text, err, want)
+		}
+	}
+}
+
+func TestWrongFileIsNotParsedToItsEnd(t *testing.T) {
+	t.Parallel()
+	for _, first := range []string{"", "user a\n"} {
+		_, err := auth.ParseACL("log.csv", []byte(first+strings.Repeat("2027-01-01,sensor,12.5\n", 1000)))
+		if text := fmt.Sprint(err); strings.Count(text, "log.csv:") != 100 || !strings.HasSuffix(text, "check that this is the right file") {
+			t.Errorf("after %q: %.300s", first, text)
 		}
 	}
 }

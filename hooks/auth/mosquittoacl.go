@@ -42,7 +42,7 @@ func isMosquittoACL(text []byte) bool {
 	return false
 }
 
-// parseMosquittoACL parses all lines, so that the error lists every invalid one. The rules come in the order
+// parseMosquittoACL continues after an invalid line, like parseACL. The rules come in the order
 // in which Mosquitto evaluates them: a user's own before the patterns, and deny rules first within each
 // group.
 func parseMosquittoACL(name string, text []byte) ([]*aclRule, error) {
@@ -50,6 +50,9 @@ func parseMosquittoACL(name string, text []byte) ([]*aclRule, error) {
 	var wrong []error
 	user, n := "", 0
 	for line := range bytes.Lines(text) {
+		if len(wrong) == maximumInvalidLines {
+			return nil, errors.Join(append(wrong, errManyInvalidLines)...)
+		}
 		n++
 		line := strings.TrimSpace(string(line))
 		if line == "" || line[0] == '#' {

@@ -135,12 +135,19 @@ func WhyNotYAML(text []byte, line int, message string) string {
 // that was named by mistake could exhaust the memory.
 const maxBytes = 256 << 20
 
-var errTooLarge = errors.New("the file is larger than 256 MiB; check that it is the right one")
+// CheckSize returns an error for a file that is larger than limit, which is whole mebibytes. Reading it reports other errors.
+func CheckSize(path string, limit int64) error {
+	if info, err := os.Stat(path); err == nil && info.Size() > limit {
+		err = fmt.Errorf("the file is larger than %d MiB; check that it is the right one", limit>>20)
+		return withFullPath(path, &fs.PathError{Op: "read", Path: path, Err: err})
+	}
+	return nil
+}
 
 // readFile is like os.ReadFile, but refuses a file over maxBytes, and its errors include the full path.
 func readFile(path string) ([]byte, error) {
-	if info, err := os.Stat(path); err == nil && info.Size() > maxBytes {
-		return nil, withFullPath(path, &fs.PathError{Op: "read", Path: path, Err: errTooLarge})
+	if err := CheckSize(path, maxBytes); err != nil {
+		return nil, err
 	}
 	raw, err := os.ReadFile(path)
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {

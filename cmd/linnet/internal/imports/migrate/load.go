@@ -50,12 +50,18 @@ func LoadAndValidate(name string, environ []string) (*config.Config, error) {
 	return c, err
 }
 
+// maxConfigBytes limits the configuration file, because parsing takes many times its size in memory.
+const maxConfigBytes = 16 << 20
+
 // readConfig returns the name and contents of the configuration file. Both are empty if there is none.
 func readConfig(name string, environ []string) (string, []byte, error) {
 	if name = cmp.Or(name, FileVariable(environ)); name == "" {
 		return "", nil, nil
 	}
 	name = config.InstallationOf(environ).Path(name)
+	if err := textfile.CheckSize(name, maxConfigBytes); err != nil {
+		return "", nil, fmt.Errorf("read configuration: %w", err)
+	}
 	text, err := textfile.ReadUnchecked(name) // parse decodes it
 	if err != nil {
 		return "", nil, fmt.Errorf("read configuration: %w", err)

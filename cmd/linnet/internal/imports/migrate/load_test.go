@@ -41,6 +41,17 @@ func TestLoad(t *testing.T) {
 }
 
 // Files that are not ours, and cannot be run as they are, are known by their keys.
+func TestHugeConfigurationIsRefusedByItsSize(t *testing.T) {
+	t.Parallel()
+	name := filepath.Join(t.TempDir(), "log.csv")
+	if err := os.WriteFile(name, make([]byte, maxConfigBytes+1), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Load(name, nil); err == nil || !strings.Contains(err.Error(), "larger than 16 MiB") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestLoadNamesTheImport(t *testing.T) {
 	t.Parallel()
 	const want = "2 errors in the configuration:\n" +
