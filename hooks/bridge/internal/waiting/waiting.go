@@ -368,7 +368,7 @@ func (l *line) sendAfter(after, before uint64) Message {
 // it, nothing might show whether that is a poison message.
 func (s *Lines) Probe(suspect Message) Message {
 	l := s.lines[suspect.Destination]
-	if l.out == 1 && l.sent >= l.queue[len(l.queue)-1] {
+	if l.out == 1 && (l.halt != 0 || l.sent >= l.queue[len(l.queue)-1]) { // a halt has returned the suspect's successors unsent
 		l.sent = suspect.Position
 	}
 	l.refused, l.halt, l.from = nil, 0, math.MaxUint64 // any message may now pass others, and is then early

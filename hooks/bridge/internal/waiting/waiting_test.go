@@ -62,3 +62,26 @@ func TestLimits(t *testing.T) {
 		}
 	}
 }
+
+// A probe that skipped the messages after the suspect would arrive out of order without need.
+func TestFirstProbeFollowsTheSuspect(t *testing.T) {
+	lines, now := waiting.New(waiting.Options{Tries: 10, Window: 20, Messages: 100, Destinations: 100}), time.Now()
+	lines.Refuse(waiting.Message{Position: 1}, errRefused, false, 0, now)
+	for position := uint64(2); position <= 20; position++ {
+		lines.Hold(waiting.Message{Position: position})
+	}
+	next := func() waiting.Message {
+		now = now.Add(waiting.Pause)
+		return lines.Next(now, waiting.Progress{})
+	}
+	for range 4 { // the destination is repaired, and the window grows
+		lines.Accept(next())
+	}
+	suspect, second, third := next(), next(), next()
+	lines.Halt(suspect)
+	lines.Hold(second)
+	lines.Hold(third)
+	if probe := lines.Probe(suspect); probe.Position != suspect.Position+1 {
+		t.Errorf("the probe for message %d is %d", suspect.Position, probe.Position)
+	}
+}
