@@ -52,19 +52,19 @@ func TestContentsOfReference(t *testing.T) {
 // Each key has its row in its own section, or is named there with a link to the section that has the same row.
 func TestReferenceStatesSharedSettingsOnce(t *testing.T) {
 	t.Parallel()
-	page, texts := Markdown(), map[string]string{}
+	page, byAnchor := Markdown(), map[string]string{}
 	for _, part := range strings.Split(page, "\n## ")[1:] {
 		name, text, _ := strings.Cut(part, "\n")
-		texts[anchor(name)] = text
+		byAnchor[anchor(name)] = text
 	}
 	for _, s := range sections() {
-		own := texts[anchor(s.name)]
+		own := byAnchor[anchor(s.name)]
 		_, shared, _ := strings.Cut(own, " the same as in [")
 		_, shared, _ = strings.Cut(shared, "](#")
 		shared, _, _ = strings.Cut(shared, "\n")
 		original, names, _ := strings.Cut(shared, "): ")
 		for _, e := range s.keys {
-			isLinked := strings.Contains(names, code(lastName(e.Key))) && strings.Contains(texts[original], e.row())
+			isLinked := strings.Contains(names, code(lastName(e.Key))) && strings.Contains(byAnchor[original], e.row())
 			if isLinked == strings.Contains(own, e.row()) {
 				t.Errorf("%s: want either its row or a link to it", e.Key)
 			}

@@ -80,7 +80,7 @@ func (r *reloader) confirmRelayed(ctx context.Context) error {
 const lossCountTimeout = 2 * time.Second
 
 // lossesOfFiles describes, for the log, the messages that a reload deletes or strands. The caller holds mu.
-func (r *reloader) lossesOfFiles(next *config.Config) (texts []string) {
+func (r *reloader) lossesOfFiles(next *config.Config) (losses []string) {
 	if r.trigger == byChange || len(r.changed) == 0 || r.stored.server == nil {
 		return nil
 	}
@@ -89,13 +89,13 @@ func (r *reloader) lossesOfFiles(next *config.Config) (texts []string) {
 	effects, err := r.stored.effects(ctx, r.current, next)
 	for _, e := range effects {
 		if e.Kind == apitypes.KindDelete || e.Kind == apitypes.KindStrand {
-			texts = append(texts, e.Text)
+			losses = append(losses, e.Text)
 		}
 	}
 	if err != nil {
 		r.logs.Warn("cannot count the messages that a history's limits delete", "err", err)
 	}
-	return texts
+	return losses
 }
 
 // confirmEffects returns an error if prepared changes have an effect that is not confirmed. The caller holds mu.
