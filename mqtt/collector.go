@@ -376,10 +376,19 @@ func (cs *collectors) find(clientID string) *Collector {
 	return cs.byID[clientID]
 }
 
-// isRegistered reports whether the program has added a collector with this ClientID and not removed it.
-func (cs *collectors) isRegistered(clientID string) bool {
-	c := cs.find(clientID)
-	return c != nil && c.options.Load() != nil
+// checkAttach refuses a collector's connection unless it is the latest one. The caller holds the registry's lock, so that an
+// earlier connection cannot take over a later one, and Remove finds any session that is created.
+func (cs *collectors) checkAttach(c *Client) error {
+	if !c.isCollector {
+		return nil
+	}
+	switch collector := cs.find(c.clientID); {
+	case collector == nil || collector.options.Load() == nil:
+		return protocolErrorf(packets.ErrClientIdentifierNotValid, "the collector was removed")
+	case collector.latest.Load() != c:
+		return protocolErrorf(packets.ErrSessionTakenOver, "replaced by a newer connection of the collector")
+	}
+	return nil
 }
 
 func (cs *collectors) all() []*Collector {
@@ -472,9 +481,6 @@ func (in *inbound) connectCollector(pk *packets.Connect) error {
 	c := in.client
 	if pk.Version != packets.V5 || pk.WillFlag {
 		return protocolErrorf(packets.ErrProtocolError, "a collector must use MQTT 5.0 and cannot have a Will")
-	}
-	if cs := in.server.collectors.find(c.clientID); cs != nil && cs.latest.Load() != c { // a newer connection already exists
-		return protocolErrorf(packets.ErrSessionTakenOver, "replaced by a newer connection of the collector")
 	}
 	fresh := pk.CleanStart
 	pk.CleanStart, c.cleanStart, c.keepAlive = false, false, 0

@@ -93,8 +93,8 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, formerOwner str
 	if leaving := sh.leaving[c.clientID]; leaving != nil && !at.isTimedOut() || at == nil && sh.tickets[c.clientID] != nil {
 		return attachment{holder: leaving}, nil
 	}
-	if c.isCollector && !s.collectors.isRegistered(c.clientID) { // Remove unregisters first, then looks for the session
-		return a, protocolErrorf(packets.ErrClientIdentifierNotValid, "the collector was removed")
+	if err := s.collectors.checkAttach(c); err != nil {
+		return a, err
 	}
 	if tenant != nil {
 		if err := tenant.checkAttach(existing); err != nil {

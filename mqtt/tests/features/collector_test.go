@@ -98,6 +98,32 @@ func TestRemovedCollectorLeavesNoSession(t *testing.T) {
 	})
 }
 
+func TestLateConnectOfCollectorTakesNothingOver(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		collector, err := mqtttest.NewServer(t).AddCollector(mqtt.CollectorPrefix+"late", mqtt.CollectorOptions{Filters: []string{"#"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		connect := func() *mqtttest.Client {
+			conn, err := collector.Connect(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			return mqtttest.NewClient(t, conn, packets.V5)
+		}
+		first, second := connect(), connect()
+		second.Send(&packets.Connect{Version: packets.V5})
+		mqtttest.Expect[*packets.Connack](second)
+		first.Send(&packets.Connect{Version: packets.V5})
+		if ack := mqtttest.Expect[*packets.Connack](first); !ack.Code.Failed() {
+			t.Errorf("the earlier connection was answered with %v", ack.Code)
+		}
+		second.Send(&packets.Pingreq{})
+		mqtttest.Expect[*packets.Pingresp](second)
+	})
+}
+
 // A handle that was removed has no effect on a later collector with its ClientID, and does not block it.
 func TestRemovedCollectorControlsNothing(t *testing.T) {
 	t.Parallel()
