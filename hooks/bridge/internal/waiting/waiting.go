@@ -33,6 +33,8 @@ const (
 	Pause = 5 * time.Second
 	// budget is how many scheduled retries may be refused in a round.
 	budget = 100
+	// probed is line.from after a Probe. Any message may then pass others, even refused ones, and is early if it does.
+	probed = math.MaxUint64
 )
 
 // Options are the limits of Lines.
@@ -127,7 +129,7 @@ func (s *Lines) Holds(m Message, number uint64) bool {
 	case l == nil:
 		return false
 	case m.Retried:
-		return l.halt != 0 && l.halt < m.Position || len(l.refused) > 0 && l.refused[0].Position < m.Position
+		return l.halt != 0 && l.halt < m.Position || l.from != probed && len(l.refused) > 0 && l.refused[0].Position < m.Position
 	}
 	isLast := l.isOpen && !l.isHalted() && l.out == len(l.queue) && number >= l.behind
 	return !isLast // or a busy destination would never lose its line
@@ -371,7 +373,7 @@ func (s *Lines) Probe(suspect Message) Message {
 	if l.out == 1 && (l.halt != 0 || l.sent >= l.queue[len(l.queue)-1]) { // a halt has returned the suspect's successors unsent
 		l.sent = suspect.Position
 	}
-	l.refused, l.halt, l.from = nil, 0, math.MaxUint64 // any message may now pass others, and is then early
+	l.refused, l.halt, l.from = nil, 0, probed
 	return l.sendAfter(l.sent, math.MaxUint64)
 }
 

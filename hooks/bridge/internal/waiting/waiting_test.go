@@ -63,6 +63,19 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+// Otherwise a bad message behind a poison message would hide the valid ones from every round of probes.
+func TestProbesPassRefusedOnes(t *testing.T) {
+	lines, now := waiting.New(waiting.Options{Tries: 10, Window: 20, Messages: 100, Destinations: 100}), time.Now()
+	lines.Refuse(waiting.Message{Position: 1}, errRefused, false, 0, now)
+	lines.Hold(waiting.Message{Position: 2})
+	lines.Hold(waiting.Message{Position: 3})
+	suspect := lines.Next(now.Add(waiting.Pause), waiting.Progress{})
+	bad, valid := lines.Probe(suspect), lines.Probe(suspect)
+	if lines.Refuse(bad, errRefused, false, 0, now); valid.Position != 3 || lines.Holds(valid, 0) {
+		t.Errorf("probe %d is held back", valid.Position)
+	}
+}
+
 // A probe that skipped the messages after the suspect would arrive out of order without need.
 func TestFirstProbeFollowsTheSuspect(t *testing.T) {
 	lines, now := waiting.New(waiting.Options{Tries: 10, Window: 20, Messages: 100, Destinations: 100}), time.Now()
