@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,6 +33,7 @@ type refusalHistory struct {
 	bridge  *bridge.Bridge
 	server  *mqtttest.Server
 	device  *mqtttest.Client
+	isDown  *atomic.Bool  // the current broker has crashed
 	second  bridge.Target // if not nil, it shares the queue
 
 	hasFailures bool // a message has been poison, or the remote has failed
@@ -65,9 +68,14 @@ func (h *refusalHistory) newTarget() {
 func (h *refusalHistory) start() {
 	h.newTarget()
 	h.bridge = newBridge(h.t, h.options)
+	isDown := new(atomic.Bool)
+	h.isDown = isDown
 	outcomes, err := bridge.New(bridge.Options{
 		Name: "outcomes", Filters: []string{"#"}, Queue: mqtt.CollectorOptions{Outcomes: mqtt.OutcomeDropped},
 		Target: bridge.Deliver(func(_ context.Context, m *bridge.Message) error {
+			if isDown.Load() { // what it does until Shutdown is not on the disk
+				return net.ErrClosed
+			}
 			f := h.fateOf(m)
 			h.locked(func() { f.outcomes++ })
 			return nil
@@ -94,6 +102,7 @@ func (h *refusalHistory) restart(r *rand.Rand) {
 	left := h.disk
 	if r != nil {
 		h.target.halt()
+		h.isDown.Store(true)
 		left, h.hasCrashed = h.disk.crash(r), true
 	}
 	h.check(h.server.Shutdown(h.t.Context()))
