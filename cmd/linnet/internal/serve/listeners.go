@@ -106,6 +106,11 @@ func (b *broker) AcceptStream(listener string, conn net.Conn) error {
 	return b.EstablishConnection(listener, conn)
 }
 
+// HandshakeFailed implements replica.Broker.
+func (b *broker) HandshakeFailed(listener string, remote net.Addr, err error) {
+	b.handshakes.failed(listener, remote, err)
+}
+
 // Connections implements replica.Broker.
 func (b *broker) Connections() int { return int(b.Stats().ClientsConnected) }
 

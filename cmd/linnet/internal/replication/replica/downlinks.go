@@ -79,6 +79,8 @@ func (d *downlinks) stalls() uint64 {
 type Broker interface {
 	// AcceptStream serves a client that a listener of another node has accepted, or returns why it does not.
 	AcceptStream(listener string, conn net.Conn) error
+	// HandshakeFailed records a connection that a listener of another node has refused before its CONNECT.
+	HandshakeFailed(listener string, remote net.Addr, err error)
 	// Stopping is as for mqtt.Server.
 	Stopping() <-chan struct{}
 	// Connections returns the number of the broker's network connections, including streams.
@@ -95,10 +97,11 @@ func (m *Replica) ServeLinks(b Broker, log *slog.Logger) (stop func()) {
 	}
 	m.broker.Store(&b)
 	ctx, cancel := context.WithCancel(context.Background())
-	links := m.Endpoints.Open(linksEndpoint)
+	links, failures := m.Endpoints.Open(linksEndpoint), m.Endpoints.Open(handshakesEndpoint)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer links.Close()
+		defer failures.Close()
 		select {
 		case <-b.Stopping():
 		case <-ctx.Done():
@@ -106,6 +109,9 @@ func (m *Replica) ServeLinks(b Broker, log *slog.Logger) (stop func()) {
 	})
 	wg.Go(func() {
 		serveEach(links, &wg, func(conn net.Conn) { m.serveLink(ctx, conn, b, log) })
+	})
+	wg.Go(func() {
+		serveEach(failures, &wg, func(conn net.Conn) { readFailures(ctx, conn, b.HandshakeFailed) })
 	})
 	return func() {
 		cancel()

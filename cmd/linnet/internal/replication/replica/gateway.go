@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/acme"
 	"github.com/linnetmq/linnet/internal/datagram"
+	"github.com/linnetmq/linnet/internal/refusals"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
@@ -23,8 +24,9 @@ import (
 // gateway accepts connections on a node that does not lead, and takes them to the leader: MQTT clients over links,
 // and everything else by the relay.
 type gateway struct {
-	relay *relay
-	links *uplinks
+	relay    *relay
+	links    *uplinks
+	failures failureQueue
 
 	reloads chan ReloadRequest
 	control atomic.Pointer[Control]
@@ -53,6 +55,8 @@ func (g *gateway) start(ctx context.Context, node leaderFinder, memoryBudget int
 	g.relay = &relay{leader: node.Leader, dialLeader: node.DialLeader, ctx: ctx, log: g.log.Load}
 	g.links = startUplinks(&relay{leader: node.Leader, dialLeader: node.DialLink, ctx: ctx, log: g.log.Load}, node, memoryBudget)
 	g.relay.check = &g.links.check
+	g.failures = make(failureQueue, maxFailures)
+	g.wg.Go(func() { g.failures.run(g.relay) })
 }
 
 // wait waits for the gateway's goroutines, after g.cancel.
@@ -138,6 +142,9 @@ func (b *binding) listen(o *Listeners, wanted *config.Listener, api *followerAPI
 		if l, err = rawListener(wanted, o.Sockets); err != nil {
 			return err
 		}
+	}
+	if reports, ok := l.(refusals.Listener); ok && terminate {
+		reports.ObserveRefusals(func(remote net.Addr, err error) { g.failures.add(wanted.ID, remote, err) })
 	}
 	if asker, asks := l.(mqtt.PortAdvisor); asks {
 		asker.KnowPorts(func(protocol string) string { return portOf(o.Config, protocol) })

@@ -10,7 +10,7 @@
 // leader runs a release without links. The relay sends a header with the listener ID and the client's addresses, and
 // the leader's listener with that ID treats the connection like a direct one. The management API is relayed too, but
 // without a leader the node answers health and cluster requests itself (follower_api.go). Each node reloads itself and
-// has its own metrics (node_api.go, node_metrics.go).
+// has its own metrics (node_api.go, node_metrics.go). It reports failed handshakes to the leader (handshakes.go).
 //
 // config*.go maintain the committed configuration, and files*.go replicate bans, API keys and secrets.
 // seed.go gives both to a new cluster that starts from existing data.
