@@ -2,9 +2,9 @@ package recorder
 
 import "time"
 
-// The rule of the device log: An offline client is listed for 30 days if it has logged in twice, has a session or has its
-// username as its ID, and otherwise for a day if its connection lasted a minute. Any other client is listed for an hour
-// if its connection or login failed.
+// The rule of the device log: An offline client is listed for 30 days if it has logged in twice, has a session, has its
+// username as its ID, or has published on a connection that lasted a minute. Any other client probably has a random ID.
+// It is listed for a day if its connection lasted a minute, and otherwise for an hour if its connection or login failed.
 
 const (
 	maximumDevices = 250_000 // that are offline
@@ -18,6 +18,7 @@ const (
 	failedLogin tier = iota
 	failedConnection
 	lastingConnection
+	lastingPublisher
 	knownClient
 	unlisted
 )
@@ -29,6 +30,7 @@ var tierLimits = [unlisted]struct {
 	failedLogin:       {time.Hour, 100},
 	failedConnection:  {time.Hour, 1000},
 	lastingConnection: {24 * time.Hour, maximumDevices},
+	lastingPublisher:  {knownRetention, maximumDevices},
 	knownClient:       {knownRetention, maximumDevices},
 }
 
@@ -39,6 +41,8 @@ func (d *device) tier() tier {
 		return failedLogin
 	case d.known || d.left.Session:
 		return knownClient
+	case !d.left.Brief && d.lastMessage != 0:
+		return lastingPublisher
 	case !d.left.Brief:
 		return lastingConnection
 	case d.left.Reason != "":

@@ -41,6 +41,10 @@ func TestListRule(t *testing.T) {
 					}
 				default:
 					c, stays, lasts := f.connect(id, "shared"), time.Hour, event < 4
+					publishes := random.IntN(2) == 0
+					if publishes {
+						c.Publish("t", "21", 1, false)
+					}
 					if lasts {
 						f.wait(time.Minute)
 					}
@@ -49,7 +53,7 @@ func TestListRule(t *testing.T) {
 						stays = 0
 					}
 					c.Close()
-					if want.loggedIn {
+					if want.loggedIn || (lasts && publishes) {
 						stays = 30 * 24 * time.Hour
 					} else if lasts {
 						stays = 24 * time.Hour
@@ -132,6 +136,7 @@ func TestDeviceStories(t *testing.T) {
 		{"it wakes before its timeout", "", sleeper(60, 40*time.Second)},
 		{"two publishers share an ID", "flapping: Duplicate ID", sleeper(60, 2*time.Second)},
 		{"a device dies", "lost: Timed out", dies},
+		{"it has been dead for weeks", "Timed out", func(f *fleet) { dies(f); f.reopen(); f.wait(29 * 24 * time.Hour) }},
 		{"it boots once more", "lost: Timed out", func(f *fleet) { dies(f); boot(f); f.wait(time.Hour) }},
 		{"it crashes at each boot", "lost: Connection lost", func(f *fleet) { dies(f); boot(f).Close(); boot(f).Close(); f.wait(time.Hour) }},
 		{"it reboots before its timeout, and dies", "lost: Timed out", func(f *fleet) {
