@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -67,6 +68,10 @@ func TestPlainInstallation(t *testing.T) {
 				t.Fatal(err)
 			}
 			r := Run(t.Context(), installationOf(t, "data_dir: .", map[string]string{"/node": tt.node}))
+			if tt.file == datadir.LockFile {
+				tt.change = strings.TrimSuffix("session queues without a limit, memory budget, "+tt.change, ", ")
+				tt.uninspected = strings.TrimSuffix("scripts, monitoring and other programs, "+tt.uninspected, ", ")
+			}
 			if len(r.Blockers) > 0 || subjects(r.Changes) != tt.change || subjects(r.Uninspected) != tt.uninspected {
 				t.Errorf("got %q", r)
 			}
@@ -82,6 +87,13 @@ func subjects(lines []string) string {
 		names = append(names, name)
 	}
 	return shortList(names)
+}
+
+func TestSetLimitsAreNotReported(t *testing.T) {
+	in := installationOf(t, "queues: {maximum_messages: 1000, durable_maximum_bytes: 256MiB}\nlimits: {memory_budget: 1GiB}", nil)
+	if r := run(t.Context(), in, oldestRelease, commonItems); r.Changes != nil {
+		t.Errorf("got %q", r.Changes)
+	}
 }
 
 func TestUpgradedLeaderHidesNoItems(t *testing.T) {
@@ -110,7 +122,7 @@ func TestItems(t *testing.T) {
 		{settings: "backups: {interval: 1h}", change: "scheduled backups"},
 		{settings: "backups: {interval: 1h, archive: true}"},
 	} {
-		r := run(t.Context(), installationOf(t, tt.settings, map[string]string{"/node": tt.node, "/store": tt.node, "/bans": "{}"}), oldestRelease, items)
+		r := run(t.Context(), installationOf(t, tt.settings, map[string]string{"/node": tt.node, "/store": tt.node, "/bans": "{}"}), oldestRelease, slices.Concat(generalItems, outsideItems))
 		if subjects(r.Changes) != tt.change || subjects(r.Uninspected) != tt.uninspected {
 			t.Errorf("%+v: got %q", tt, r)
 		}

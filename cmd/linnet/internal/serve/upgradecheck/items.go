@@ -9,10 +9,13 @@ import (
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// items has a row for each entry under "Action required" in the changelog, unless "config check" always warns about it,
-// or it concerns only a rollback, a deployment tool or a program that uses the API.
+// items has a row for each entry under "Action required" in the changelog, unless "config check" always warns about it.
+// One row of commonItems stands for those that concern only a rollback, a deployment tool or another program.
 var items = slices.Concat(
+	commonItems,
 	generalItems,
+	userItems,
+	bridgeItems,
 	declaredItems,
 	mysqlItems,
 	sessionItems,
