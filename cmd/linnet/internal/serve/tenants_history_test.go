@@ -92,7 +92,7 @@ func playCustomers(t *testing.T, seed uint64, only int) map[int][]string {
 			steps = append(steps, slices.Repeat([]string{kind}, n)...)
 		}
 		rand.New(rand.NewPCG(seed, 0)).Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
-		<-time.After(time.Second / 2) // away from the ends of windows
+		passTime(time.Second / 2) // away from the ends of windows
 		for i, kind := range append(steps, "old") {
 			h.step = i
 			end := time.After(customerStepTime)
@@ -124,7 +124,7 @@ func (h *customerHistory) play(r *rand.Rand, kind string) {
 	case kind == "restart", kind == "backup", kind == "restore":
 		h.restart(kind)
 	case kind == "delete":
-		<-time.After(time.Second) // the times in tokens are whole seconds
+		passTime(time.Second) // the times in tokens are whole seconds
 		h.delete(slot)
 	case kind == "move":
 		h.moveRover(c)

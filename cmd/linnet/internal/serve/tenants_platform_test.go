@@ -254,6 +254,13 @@ func (p *platform) fillSharedGroup() {
 	}
 }
 
+// passTime also waits for the broker's timers of the same instant. The memory budget is checked every 100 ms, and would otherwise
+// be checked anywhere within the caller's next burst, which decides how much of that is accepted.
+func passTime(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
+}
+
 // ingestGroups are the operator's consumer groups that get each tenant's topic raw, through two rules and outside its topics.
 var ingestGroups = map[string]mqtt.QueuePolicy{"refusing": mqtt.RejectPublish, "dropping": mqtt.DropNewest}
 
@@ -279,7 +286,7 @@ func (p *platform) ingest(tenant string, sizes ...int) map[string]int {
 		p.check(p.server.Tenants().Get(tenant).Publish(&packets.Publish{Topic: "raw", Payload: make([]byte, size), QoS: 1, Properties: forged}))
 		synctest.Wait()
 	}
-	<-time.After(100 * time.Millisecond)
+	passTime(100 * time.Millisecond)
 	count(1)
 	return added
 }
@@ -309,7 +316,7 @@ func (p *platform) useEverything(round int) {
 	for range 16 {
 		p.check(greedy.Publish(&packets.Publish{Topic: "video", Payload: make([]byte, 32<<10)}))
 	}
-	<-time.After(time.Second)
+	passTime(time.Second)
 	for range 55 {
 		p.connect("expired", "everybody", platformToken("greedy", -time.Hour))
 	}
