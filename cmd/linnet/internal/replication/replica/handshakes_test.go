@@ -37,7 +37,8 @@ func TestFailedHandshakesReachTheLeader(t *testing.T) {
 			got <- fmt.Sprintln(listener, remote, err, pair.Leaf.Equal(refusals.Certificate(err)))
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		r := &relay{ctx: ctx, log: slog.Default, leader: func() (string, <-chan struct{}) { return "", nil }}
+		log := func() *slog.Logger { return slog.New(slog.DiscardHandler) }
+		r := &relay{ctx: ctx, log: log, leader: func() (string, <-chan struct{}) { return "", nil }}
 		r.dialLeader = func(context.Context) (string, net.Conn, error) {
 			if !hasLeader.Load() {
 				return "", nil, errNoLink
