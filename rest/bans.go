@@ -70,7 +70,7 @@ type banAPI struct {
 }
 
 func (api *banAPI) register(a huma.API) {
-	bans := &editable{version: func(ctx huma.Context) (string, error) {
+	bans := &editable{concurrent: true, version: func(ctx huma.Context) (string, error) {
 		if api.bans == nil || ctx.Query("limit") != "" { // a page has no ETag
 			return "", nil
 		}

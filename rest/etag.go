@@ -18,8 +18,10 @@ type editable struct {
 	// It must not contain quotes, commas or spaces. An error that is not a huma.StatusError is converted by
 	// problemOf.
 	version func(huma.Context) (string, error)
+	// concurrent lets changes without If-Match run at the same time.
+	concurrent bool
 
-	mu sync.Mutex // held from the comparison until the change is made
+	mu sync.RWMutex // held from the comparison until the change is made
 }
 
 // versionOf derives a version from the JSON encoding of v.
@@ -62,9 +64,13 @@ func (e *editable) read(ctx huma.Context, next func(huma.Context)) error {
 }
 
 func (e *editable) change(ctx huma.Context, next func(huma.Context)) error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if tags := ctx.Header("If-Match"); tags != "" {
+	tags, lock := ctx.Header("If-Match"), sync.Locker(&e.mu)
+	if tags == "" && e.concurrent {
+		lock = e.mu.RLocker()
+	}
+	lock.Lock()
+	defer lock.Unlock()
+	if tags != "" {
 		version, err := e.version(ctx)
 		switch {
 		case err != nil:

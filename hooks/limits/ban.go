@@ -90,7 +90,10 @@ type Bans struct {
 	changed   []func()    // change callbacks
 	nextPrune time.Time   // when expired bans are next removed
 
+	changes atomic.Int64 // counts the calls of write
+
 	writing sync.Mutex // one file at a time; taken before mu
+	saved   int64      // how many of the changes are on disk
 	text    []byte     // the buffer for the file
 }
 

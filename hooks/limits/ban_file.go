@@ -43,14 +43,18 @@ func OpenBans(path string) (*Bans, error) {
 	return b, nil
 }
 
-// write replaces the file, if the list has one.
+// write returns once the caller's change is in the file, if the list has one. Concurrent changes share a write.
 func (b *Bans) write() error {
 	if b.path == "" {
 		return nil
 	}
+	change := b.changes.Add(1)
 	b.writing.Lock()
 	defer b.writing.Unlock()
-	now := time.Now()
+	if change <= b.saved {
+		return nil
+	}
+	included, now := b.changes.Load(), time.Now()
 	b.mu.Lock()
 	b.inFile = slices.DeleteFunc(b.inFile, func(e *banEntry) bool { return e.removed || !e.active(now) })
 	entries := b.inFile // until the next write, others only append to it
@@ -67,5 +71,6 @@ func (b *Bans) write() error {
 	if err := wholefile.Replace(b.path, b.text, wholefile.Own); err != nil {
 		return fmt.Errorf("write bans: %w", err)
 	}
+	b.saved = included
 	return nil
 }

@@ -1,11 +1,13 @@
 package limits_test
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -145,6 +147,34 @@ func TestSeveralBansAreAddedTogether(t *testing.T) {
 	}
 	if a, _ := bans.Find("a", "", netip.Addr{}); len(bans.List()) != 2 || a.Reason != "again" {
 		t.Errorf("the file has %+v", bans.List())
+	}
+}
+
+// Changes may share a write, but each returns only once it is in the file, or with the error of the write.
+func TestConcurrentBansAreSavedBeforeTheyReturn(t *testing.T) {
+	t.Parallel()
+	for name, isWritable := range map[string]bool{"bans.json": true, "missing/bans.json": false} {
+		path := filepath.Join(t.TempDir(), name)
+		bans, err := limits.OpenBans(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var wg sync.WaitGroup
+		for i := range 32 {
+			wg.Go(func() {
+				ban := limits.Ban{ClientID: fmt.Sprint("c", i)}
+				check := func(err error, want bool) {
+					text, _ := os.ReadFile(path) // it may be missing
+					if (err == nil) != isWritable || err == nil && strings.Contains(string(text), `"`+ban.ClientID+`"`) != want {
+						t.Errorf("%s, %s: error %v; in the file: want %v", name, ban.ClientID, err, want)
+					}
+				}
+				check(bans.Add(ban), true)
+				_, err := bans.Remove(ban)
+				check(err, false)
+			})
+		}
+		wg.Wait()
 	}
 }
 
