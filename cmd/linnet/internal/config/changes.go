@@ -78,6 +78,9 @@ func comparisonKey(v Value) string {
 // Keep turns c, read from a changed file, into the result of a reload: keys that
 // need a restart keep their values from old.
 func (c *Config) Keep(old *Config) {
+	if c == c.WithoutStored() {
+		c.awaitsRestart = c.awaitsRestart || slices.ContainsFunc(Changes(old, c), func(change Change) bool { return !change.Live })
+	}
 	waits := needsRestart(old, c)
 	if ListenersNeedRestart(old, c) != "" {
 		c.Listeners = slices.Clone(old.Listeners)

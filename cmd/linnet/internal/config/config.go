@@ -62,6 +62,8 @@ type Config struct {
 	tagged    []string         // the settings and entries that use envTag, as in StoredChange.ID
 	stored    storedState
 	placement placement
+
+	awaitsRestart bool // Keep has replaced values of the file
 }
 
 // Access configures authentication and authorization.

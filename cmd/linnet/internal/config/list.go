@@ -5,7 +5,9 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"os"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -83,13 +85,19 @@ func allValues(ks Keys) string { return valuesUnder(ks, func(string) bool { retu
 func (c *Config) Clone() *Config {
 	clone := *c
 	clone.positions = maps.Clone(c.positions)
-	clone.keys().walk("", func(_ string, k *Key) {
+	clone.keys().walkInto("", exceptRules, func(_ string, k *Key) {
 		if list, ok := k.Value.(*mappingList); ok {
 			list.copyFrom(list)
 		}
 	})
+	for i := range clone.Rules {
+		clone.Rules[i].To = slices.Clone(clone.Rules[i].To)
+	}
 	return &clone
 }
+
+// exceptRules makes walkInto skip the rules. There can be hundreds, and building their keys is slow.
+func exceptRules(list string) bool { return List(list) != RuleList }
 
 // Text returns the content of the file that c was parsed from, or nil. The caller must not modify it.
 func (c *Config) Text() []byte {
@@ -97,6 +105,15 @@ func (c *Config) Text() []byte {
 		return c.Imported.Text
 	}
 	return cmp.Or(c.text, new(fileText)).raw
+}
+
+// MatchesFile reports whether parsing the YAML file again is known to give WithoutStored.
+func (c *Config) MatchesFile() bool {
+	if c = c.WithoutStored(); c.text == nil || c.awaitsRestart {
+		return false
+	}
+	onDisk, err := os.ReadFile(c.FileName)
+	return err == nil && bytes.Equal(onDisk, c.text.raw)
 }
 
 // FileIsEmpty reports whether c is from a file that had nothing but white space, as after a failed deployment.

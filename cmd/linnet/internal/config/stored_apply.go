@@ -124,12 +124,12 @@ func (l List) merge(c *Config, changes []*StoredChange, d *decoder) {
 	slice := reflect.ValueOf(list.list).Elem()
 	old := slice.Slice(0, slice.Len())
 	slice.SetZero()
-	list.resize(len(order))
 	for i, e := range order {
 		path := Element(string(l), i)
 		if e.change == nil {
-			slice.Index(i).Set(old.Index(e.index))
+			slice.Set(reflect.Append(slice, old.Index(e.index)))
 		} else {
+			list.resize(i + 1)
 			d.file = storedPlace + e.change.ID()
 			if d.document([]byte(e.change.Text), path, Group(list.at(i))); e.index >= 0 {
 				list.at(i).copySelected(file.at(e.index), e.change.followsFile)

@@ -12,7 +12,7 @@ import (
 // Validate reports, as Problems, all settings that cannot work together.
 func (c *Config) Validate() error {
 	v := &validation{c: c}
-	c.keys().walk("", v.scalar)
+	c.keys().walkInto("", func(list string) bool { return exceptRules(list) || c.text == nil }, v.scalar) // no flag sets a rule
 	if !slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.ForClients() }) {
 		v.add("listeners", "no client listener is configured; add one with the protocol tcp, tls, ws, wss or unix, or specify a port")
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -59,7 +60,7 @@ func (r *reloader) change(derive func() (*draft, error)) (done apitypes.Reloaded
 	return r.store(d.next, d.edits)
 }
 
-// edited returns the configuration with more stored changes, if it is valid.
+// edited returns the configuration in effect with more stored changes, if it is valid.
 func edited(cfg *config.Config, edits ...config.StoredChange) (*config.Config, error) {
 	next, err := cfg.Edit(time.Now(), edits...)
 	if err == nil {
@@ -68,10 +69,11 @@ func edited(cfg *config.Config, edits ...config.StoredChange) (*config.Config, e
 	if err == nil {
 		err = cfg.CheckCredentials(next, edits)
 	}
-	if err == nil && slices.ContainsFunc(edits, func(s config.StoredChange) bool { return slices.Contains(config.Lists, config.List(s.Key)) }) {
-		err = checkLists(next)
-	} else if err == nil {
+	if err == nil {
 		err = next.Validate()
+	}
+	if err == nil && slices.ContainsFunc(edits, func(s config.StoredChange) bool { return slices.Contains(config.Lists, config.List(s.Key)) }) {
+		err = bridges.CheckLists(next, cfg)
 	}
 	return next, config.AsInputError(err, edits)
 }
@@ -114,6 +116,9 @@ func (r *reloader) store(next *config.Config, edits []config.StoredChange) (done
 func (r *reloader) checkSurvivesReload(changes config.StoredChanges, edits []config.StoredChange) error {
 	if info, err := os.Stat(r.current.SourceFile()); err != nil || !info.Mode().IsRegular() || inCluster(r.current) {
 		return nil // there is no file to read again
+	}
+	if r.current.MatchesFile() {
+		return nil
 	}
 	loaded, err := r.loadNext()
 	if err != nil {

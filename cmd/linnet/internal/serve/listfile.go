@@ -190,7 +190,7 @@ func checkLists(cfg *config.Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	return bridges.CheckLists(cfg)
+	return bridges.CheckLists(cfg, nil)
 }
 
 var (

@@ -43,6 +43,12 @@ type ruleDeps struct {
 	bridges []config.Bridge // the bridges that it forwards to
 	files   digest          // the files of those bridges
 	tables  []string
+	delayed bool // it may publish to $delayed
+}
+
+func depsOf(cfg *config.Config, r *config.Rule) ruleDeps {
+	to := bridgesOf(cfg, r)
+	return ruleDeps{to, digestOf(to...), cfg.TableNames(), cfg.Delayed.Enabled}
 }
 
 // newRules returns Rules that have no server.
@@ -107,8 +113,7 @@ func (rs *Rules) PrepareChange(next *config.Config) (apply func() error, err err
 	for i, r := range next.Rules {
 		record, hadQueues := rs.recordedBridges()[r.Name]
 		r.SeparateQueues = r.SeparateQueues || hadQueues || r.HasSeveralDestinations()
-		to := bridgesOf(next, &r)
-		e := entry[config.Rule, rules.HookOptions]{name: r.Name, config: r, deps: ruleDeps{to, digestOf(to...), next.TableNames()}} // first, so that the next reload notices a change made from now on
+		e := entry[config.Rule, rules.HookOptions]{name: r.Name, config: r, deps: depsOf(next, &r)} // first, so that the next reload notices a change made from now on
 		if old := rs.named(r.Name); old == nil || !reflect.DeepEqual(old.config, r) || !reflect.DeepEqual(old.deps, e.deps) || !rs.hasQueues(&r) {
 			o, err := rs.optionsOf(next, &r, rs.sources, rs.log, changedQueues)
 			if err == nil && r.Enabled {
