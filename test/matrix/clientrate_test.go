@@ -26,9 +26,9 @@ func TestClientRate(t *testing.T) {
 	}
 	cells := newCells(len(ways))
 	b := newBroker(t, &control{config: "limits: {publish_too_fast: reject, client_message_rates: [other=1]}"}, cells, endTopic, time.Second)
+	nameCoAPClients(b)
 	rates := make([]string, len(cells))
 	for i, c := range cells {
-		c.coapID = c.user + "-for-" + c.user // as for MQTT
 		rates[i] = c.coapID + "=1"
 	}
 	check := func(limited bool) {

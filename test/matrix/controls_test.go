@@ -74,6 +74,7 @@ type control struct {
 const (
 	usersReplaced = "password file replaced by a reload"
 	addedByHand   = "new password file without the users added by hand"
+	bulkBan       = "ban of listed client IDs"
 )
 
 var controls = []control{
@@ -127,6 +128,7 @@ var controls = []control{
 	{name: "retained size", alwaysRestart: true, deniesNothing: true, retention: retainsNone, config: "capabilities: {maximum_retained_payload_size: 1B}"},
 	{name: "retained expiry", alwaysRestart: true, deniesNothing: true, retention: retainsBriefly, config: "capabilities: {default_retained_expiry: 1s}"},
 	{name: "ban", write: refuses, read: refuses, apply: banUsers},
+	{name: bulkBan, write: refuses, read: refuses, early: nameCoAPClients, apply: banClientIDs},
 	{name: "rewriting", write: moves, read: moves, emqx: `rewrite: [{filter: "m/#", match: "^m/(.*)$", to: "moved/$1"}]`},
 	{name: "rate limit", deniesNothing: true, write: refuses, config: "limits: {publish_too_fast: reject, byte_rate: {per_second: 1, burst: 1}}", exhaustRate: true},
 	{name: "full queue", deniesNothing: true, write: defers, config: "queues: {policy: reject_publish, durable_maximum_messages: 2}", apply: fillQueues},
@@ -164,6 +166,20 @@ func banUsers(b *broker) {
 	for _, c := range b.cells {
 		b.mustCall(http.MethodPost, "/bans", map[string]string{"username": c.user, "tenant": b.ctl.tenant})
 	}
+}
+
+func nameCoAPClients(b *broker) {
+	for _, c := range b.cells {
+		c.coapID = c.user + "-for-" + c.user // as for MQTT
+	}
+}
+
+func banClientIDs(b *broker) {
+	var ids []string
+	for _, c := range b.cells {
+		ids = append(ids, c.user, c.coapID, "explained-"+c.user)
+	}
+	b.mustCall(http.MethodPost, "/bans/bulk", map[string]any{"client_ids": ids})
 }
 
 // fillQueues fills those of the writers' receivers. A reader's queue fills by itself.

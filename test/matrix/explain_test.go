@@ -14,7 +14,7 @@ import (
 func (c *cell) explained(requests ...string) bool {
 	return !slices.ContainsFunc(requests, func(request string) bool {
 		action, topic, _ := strings.Cut(request, " ")
-		q := url.Values{"action": {action}, "topic": {topic}, "username": {c.user}, "client_id": {"explained"}}
+		q := url.Values{"action": {action}, "topic": {topic}, "username": {c.user}, "client_id": {"explained-" + c.user}}
 		if c.b.ctl.hasOwnListener(c.user) {
 			q.Set("listener", cellListener)
 		}

@@ -39,7 +39,7 @@ var writeWays = []writeWay{
 		documented: map[string]effect{olderCertificate: delivers, revokedCertificate: delivers, factoryCertificate: refuses}, // it logs in with the password
 	},
 	{name: "Will", before: setWill(""), after: dropConnection, documented: map[string]effect{
-		"ban": delivers, "user deleted": delivers, usersReplaced: delivers, addedByHand: delivers, requireUser: delivers, "rate limit and restart": delivers, // a rate belongs to its connection
+		"ban": delivers, bulkBan: delivers, "user deleted": delivers, usersReplaced: delivers, addedByHand: delivers, requireUser: delivers, "rate limit and restart": delivers, // a rate belongs to its connection
 		suspended: delivers, rateQuota: delivers, tenantBan: delivers, certificatesOnly: delivers, olderCertificate: delivers, revokedCertificate: delivers,
 	}},
 	{name: "$delayed", before: publishDelayed, documented: map[string]effect{suspended: delivers, certificatesOnly: delivers, olderCertificate: delivers, revokedCertificate: delivers}},
