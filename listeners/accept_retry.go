@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/syserr"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 const (
@@ -54,14 +55,7 @@ func (p *retryAcceptor) accept() (net.Conn, error) {
 	return conn, err
 }
 
-func (p *retryAcceptor) closed() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
-}
+func (p *retryAcceptor) closed() bool { return wakeup.IsClosed(p.done) }
 
 // permanent reports whether the socket itself is gone, so that retrying cannot help.
 func permanent(err error) bool {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 	"github.com/linnetmq/linnet/packets"
@@ -123,7 +124,7 @@ func (q *groupQueue) DeadLetter(m *dispatch.Message, why deadLetterCause) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.deadLetters = append(q.deadLetters, dispatch.Result{Message: m, Outcome: dispatch.DeadLettered, Cause: why})
-	signal(q.wakeDeadLetters)
+	wakeup.Signal(q.wakeDeadLetters)
 }
 
 const (

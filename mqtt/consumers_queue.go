@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 )
@@ -191,7 +192,7 @@ func (q *groupQueue) isFinished() bool {
 // resume has the queue dispatch soon; q may be nil.
 func (q *groupQueue) resume() {
 	if q != nil {
-		signal(q.wake)
+		wakeup.Signal(q.wake)
 	}
 }
 
@@ -199,7 +200,7 @@ func (q *groupQueue) resume() {
 func (q *groupQueue) findWorkers() {
 	if q != nil {
 		q.rescan.Store(true)
-		signal(q.wake)
+		wakeup.Signal(q.wake)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -22,14 +23,7 @@ func (s *Server) openStoredQueues() {
 	})
 }
 
-func (s *Server) isStopping() bool {
-	select {
-	case <-s.stopping:
-		return true
-	default:
-		return false
-	}
-}
+func (s *Server) isStopping() bool { return wakeup.IsClosed(s.stopping) }
 
 // listStoredQueues sets s.storedQueues if the store can list its queues. Most queues of a large fleet are empty, and the
 // list saves a search of the store for each of those. It gives up after as many deliveries as there are sessions, so

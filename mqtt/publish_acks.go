@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -268,7 +269,7 @@ func (q *ackQueue) resolve(n int, err error) {
 			}
 		}
 	}
-	signal(q.room)
+	wakeup.Signal(q.room)
 }
 
 // take marks the next n waiting entries as ready, and returns those that can be sent. Nothing can

@@ -422,11 +422,3 @@ func (s *Server) panicked(p any) {
 
 // wait sleeps for d. It returns false immediately if the server stops.
 func (s *Server) wait(d time.Duration) bool { return clock.Sleep(s.done, d) }
-
-// signal wakes the goroutine that receives from a channel of capacity 1, without blocking.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
-}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
@@ -79,10 +80,7 @@ func (mb *memoryBudget) wake() {
 //go:noinline
 func (mb *memoryBudget) wakeNow() {
 	mb.asleep.Store(false)
-	select {
-	case mb.woken <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(mb.woken)
 }
 
 // pauseAfter returns the pause after periodic work, so that the work uses at most a twentieth of a core even

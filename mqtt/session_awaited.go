@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/pause"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // A session is awaited if its stored record names a connection that another node may still hold; see client_keep.go. It
@@ -217,6 +218,6 @@ func (pw *pendingWills) startAwaited(c *Client, due instant) {
 	defer pw.mu.Unlock()
 	if pw.byID[c.clientID].client == c {
 		pw.add(c, due)
-		signal(pw.wake)
+		wakeup.Signal(pw.wake)
 	}
 }

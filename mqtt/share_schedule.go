@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // redistributor visits the sessions whose messages may have a better place (share_redistribute.go). One goroutine visits
@@ -79,7 +81,7 @@ func (r *redistributor) startLocked(now bool) {
 		r.running = r.server.spawn(r.run)
 	}
 	if now {
-		signal(r.wake)
+		wakeup.Signal(r.wake)
 	}
 }
 
@@ -170,7 +172,7 @@ func (r *redistributor) endHandover(g *shareGroup) (ended bool) {
 	g.handoverSince.Store(0)
 	g.queue.Load().resume()
 	r.groups = with(r.groups, g) // for the messages that have followed the backlog during the round
-	signal(r.wake)
+	wakeup.Signal(r.wake)
 	return true
 }
 

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // The commit path takes a PUBLISH to the disk, and then acknowledges it:
@@ -240,7 +242,7 @@ func (cp *completer) add(c *commit) {
 	cp.mu.Lock()
 	cp.list = append(cp.list, c)
 	cp.mu.Unlock()
-	signal(cp.wake)
+	wakeup.Signal(cp.wake)
 }
 
 func (cp *completer) take(spare []*commit) []*commit {

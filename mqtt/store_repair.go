@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // storeRepair tracks what must be rewritten after a store failure, so that the store matches the server's
@@ -145,7 +147,7 @@ func (r *storeRepair) storeChanged(err error) {
 		return
 	}
 	s.log.Info("store recovered")
-	signal(r.wake)
+	wakeup.Signal(r.wake)
 }
 
 const (

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
 )
@@ -37,14 +38,7 @@ func (ts *Tenants) maintainQueues() {
 	}
 }
 
-func (ts *Tenants) isStopping() bool {
-	select {
-	case <-ts.server.stopping:
-		return true
-	default:
-		return false
-	}
-}
+func (ts *Tenants) isStopping() bool { return wakeup.IsClosed(ts.server.stopping) }
 
 func (ts *Tenants) withHalfFullQueues() (list []*Tenant) {
 	ts.mu.RLock()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/pause"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
@@ -188,7 +189,7 @@ func (pw *pendingWills) publishAt(c *Client, due instant) {
 	defer pw.mu.Unlock()
 	pw.add(c, max(1, due))
 	if pw.watchLocked(); due < pw.next {
-		signal(pw.wake)
+		wakeup.Signal(pw.wake)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -56,7 +57,7 @@ func (c *forwarder) deadLetter(a *pendingDeadLetter) {
 		return
 	}
 	c.pendingDead = append(c.pendingDead, *a)
-	notify(c.deadLetterWake)
+	wakeup.Signal(c.deadLetterWake)
 }
 
 // deadLetterLoop stores, announces and acknowledges pending dead letters in batches. It is started by start,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge/internal/waiting"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -45,7 +46,7 @@ type deferrals struct {
 }
 
 func (d *deferrals) init(c *forwarder) {
-	d.timer = time.AfterFunc(0, func() { notify(c.inbox.wake) })
+	d.timer = time.AfterFunc(0, func() { wakeup.Signal(c.inbox.wake) })
 	d.queue, d.parts = c.bridge.collector.Deferral(), map[uint64][]partOutcome{}
 	d.lines = waiting.New(waiting.Options{Tries: c.refused.Tries, Window: max(c.window, minProbeWindow), Messages: maxDeferred, Destinations: maxDestinations})
 }
@@ -85,7 +86,7 @@ func (u *inflight) setAside(record func(waiting.Message)) {
 	}
 	u.session.deferrals.keepParts(u, m.Position)
 	record(m)
-	notify(u.forwarder.inbox.wake)
+	wakeup.Signal(u.forwarder.inbox.wake)
 }
 
 // keepParts remembers which parts have a message that waits. The caller holds d.mu.
@@ -131,7 +132,7 @@ func (u *inflight) leaveLine(err error) bool {
 	if !d.active.Load() || u.isTransient() || (!u.retry.Retried && (err != nil || u.unconfirmed.Load())) {
 		return true
 	}
-	defer notify(u.forwarder.inbox.wake)
+	defer wakeup.Signal(u.forwarder.inbox.wake)
 	d.mu.Lock()
 	defer d.unlock()
 	m := u.inLine()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // Deliver returns a Target that calls f for one message at a time. A nil result means that the message was
@@ -61,7 +62,7 @@ func (t *funcTarget) Send(m *Message, done func(error)) {
 	t.sem <- struct{}{}
 	defer func() { <-t.sem }()
 	recovery := retry.Recovery{Report: r.link.Down}
-	for !isClosed(r.stopping) && lease.Of(r.link).Err() == nil {
+	for !wakeup.IsClosed(r.stopping) && lease.Of(r.link).Err() == nil {
 		err := t.f(r.ctx, m)
 		if err != nil && r.ctx.Err() != nil {
 			return // the shutdown is not the message's fault
@@ -87,13 +88,4 @@ func (t *funcTarget) Close(ctx context.Context) error {
 	t.sem <- struct{}{}
 	<-t.sem
 	return nil
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

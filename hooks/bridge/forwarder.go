@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -165,12 +166,8 @@ func (c *forwarder) run(ctx context.Context) {
 		stop()
 		s.close()
 		c.clearInbox()
-		select {
-		case <-c.stopping:
+		if wakeup.IsClosed(c.stopping) || wakeup.IsClosed(c.bridge.collector.Stopping()) {
 			return
-		case <-c.bridge.collector.Stopping():
-			return
-		default:
 		}
 		if s.window != c.receiveWindow() {
 			continue // disconnected on purpose, to change the window
@@ -249,11 +246,11 @@ func (c *forwarder) sendLoop() {
 func (c *forwarder) sendNext() bool {
 	if c.recalled.Load() {
 		c.handleRecall()
-		return !isClosed(c.stopping)
+		return !wakeup.IsClosed(c.stopping)
 	}
 	// Retries and new messages take turns. A message can expire only while it is in the inbox.
 	if retried := c.retryDeferred(); c.inbox.size() == 0 || c.recalled.Load() || !c.waitUnpaused() {
-		return retried && !isClosed(c.stopping)
+		return retried && !wakeup.IsClosed(c.stopping)
 	}
 	u := c.inbox.pop()
 	switch {
@@ -276,13 +273,13 @@ func (c *forwarder) Lease() lease.Check { return c.bridge.lease }
 
 // waitUnpaused blocks while the bridge is paused, and reports whether the forwarder is still running.
 func (c *forwarder) waitUnpaused() bool {
-	if gate := c.bridge.gate(); !isClosed(gate) {
+	if gate := c.bridge.gate(); !wakeup.IsClosed(gate) {
 		select {
 		case <-c.stopping:
 		case <-gate:
 		}
 	}
-	return !isClosed(c.stopping)
+	return !wakeup.IsClosed(c.stopping)
 }
 
 // send passes a message to the target, with the remainder of its Message Expiry Interval.
@@ -354,15 +351,15 @@ func (u *inflight) done(err error) {
 		c.returned = append(c.returned, u)
 		c.mu.Unlock()
 		c.recalled.Store(true)
-		notify(c.inbox.wake)
+		wakeup.Signal(c.inbox.wake)
 	default:
 		u.finish(err)
 	}
 	if c.outstanding.Add(-1) == 0 {
-		notify(c.drained)
+		wakeup.Signal(c.drained)
 	}
 	if u.session.deferrals.active.Load() {
-		notify(c.inbox.wake) // there may be room for a retry
+		wakeup.Signal(c.inbox.wake) // there may be room for a retry
 	}
 }
 
@@ -414,15 +411,7 @@ func (u *inflight) acknowledge(err error) {
 		return
 	}
 	if u.session.acknowledge(u, err); u.session.deferrals.active.Load() {
-		notify(u.forwarder.inbox.wake) // a retry may have waited for it
-	}
-}
-
-// notify wakes the goroutine that waits on a channel of capacity one, without blocking.
-func notify(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		wakeup.Signal(u.forwarder.inbox.wake) // a retry may have waited for it
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/lease"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -246,11 +247,8 @@ func (b *Bridge) Stop() error {
 	if b.collector == nil {
 		return nil
 	}
-	select {
-	case <-b.collector.Stopping():
-		b.stopSaving(false)
-	default:
-		b.stopSaving(true)
+	isRemoved := !wakeup.IsClosed(b.collector.Stopping())
+	if b.stopSaving(isRemoved); isRemoved {
 		b.collector.Remove()
 	}
 	return nil

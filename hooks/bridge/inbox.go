@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // inbox is a FIFO queue of the messages that have been read from the session but not yet sent to the target.
@@ -32,7 +34,7 @@ func (q *inbox) push(u *inflight) {
 	q.list = append(q.list, u)
 	q.scheduleLocked(u.deadline)
 	q.mu.Unlock()
-	notify(q.wake)
+	wakeup.Signal(q.wake)
 }
 
 // scheduleLocked makes discardExpired run at a deadline, which may be zero, or up to a second later.

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -151,7 +152,7 @@ func (b *Bridge) attachPriority(o *Options) error {
 		return err
 	}
 	high.log, high.options.Logger = o.Logger, o.Logger // New has named the bridge a second time
-	if !isClosed(b.gate()) {
+	if !wakeup.IsClosed(b.gate()) {
 		high.Pause()
 	}
 	if record == nil {
@@ -196,7 +197,7 @@ func (b *Bridge) stopPriority() {
 	}
 	_ = high.Stop() // it never fails
 	main, isLoaded := b.collector.Session()
-	isNeeded := isClosed(b.collector.Stopping()) && hasPriorityTopics(b.current().Target)
+	isNeeded := wakeup.IsClosed(b.collector.Stopping()) && hasPriorityTopics(b.current().Target)
 	if s := high.Status(); isLoaded && !isNeeded && s.Waiting+s.Refused+main.Queued+main.Inflight == 0 {
 		b.recordPriority(nil)
 	}

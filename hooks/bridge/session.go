@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -126,7 +127,7 @@ func (s *session) queue(f func([]byte) []byte) (waiting int) {
 		return 0
 	}
 	s.out = f(s.out)
-	notify(s.wake)
+	wakeup.Signal(s.wake)
 	return len(s.out)
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // purge removes the records of deleted sessions in the background, because a session may have millions of
@@ -13,12 +14,7 @@ type purge struct {
 }
 
 // schedule wakes the purge after the deletion of a session has been committed.
-func (p *purge) schedule() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
+func (p *purge) schedule() { wakeup.Signal(p.wake) }
 
 // The number of keys in one purge batch, and the pause after it.
 const (

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // sweep is the garbage collector for shared bodies. It deletes the unreferenced ones that the tracker has
@@ -31,10 +32,7 @@ func (w *sweep) hurry() {
 	if !w.removed.Load() {
 		return
 	}
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(w.wake)
 }
 
 // The limits of one sweep batch, in bodies and in receivers looked up, and the pause after it as a multiple

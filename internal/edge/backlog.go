@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // While a link keeps up, data becomes frames at once. Otherwise it waits in its stream's backlog, and the streams take
@@ -67,7 +68,7 @@ func appendData(to, b []byte) []byte {
 func (w *writer) activateLocked(s *sender) {
 	if !s.backlog.active {
 		s.backlog.active, w.turns = true, append(w.turns, s)
-		signal(w.wake)
+		wakeup.Signal(w.wake)
 	}
 }
 

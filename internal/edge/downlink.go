@@ -19,6 +19,7 @@ import (
 	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/internal/syserr"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -137,14 +138,7 @@ type opening struct {
 	Resume *resume.Request `json:"resume,omitempty"` // nil for a new connection
 }
 
-func (l *Downlink) isStopping() bool {
-	select {
-	case <-l.options.Stopping:
-		return true
-	default:
-		return false
-	}
-}
+func (l *Downlink) isStopping() bool { return wakeup.IsClosed(l.options.Stopping) }
 
 // open starts a stream. The edge uses the lowest numbers, so the table has no large gaps.
 func (l *Downlink) open(f *frame) error {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/resume"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // KeeperOptions configure a Keeper.
@@ -147,7 +148,7 @@ func (k *Keeper) hold(h *held) {
 		k.queue = append(k.queue, h)
 	}
 	k.mu.Unlock()
-	if signal(k.wake); stopped {
+	if wakeup.Signal(k.wake); stopped {
 		k.close(h, resume.Evicted)
 	}
 }
@@ -168,7 +169,7 @@ func (k *Keeper) countClosed(err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.stats.Closed[reason]++
-	signal(k.wake)
+	wakeup.Signal(k.wake)
 }
 
 // closeWhere closes the held connections that match, and returns how many.
@@ -355,6 +356,6 @@ func (k *Keeper) resume(ctx context.Context, link *Uplink, h *held) {
 	defer k.mu.Unlock()
 	if k.answeredAt = time.Now(); err == nil {
 		k.stats.Kept++
-		signal(k.wake)
+		wakeup.Signal(k.wake)
 	}
 }

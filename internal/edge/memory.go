@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // The windows of all streams add up to far more than an edge may hold. With a memory budget, the link as a whole has a
@@ -58,7 +60,7 @@ func (w *writer) grantLink(n uint32) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.credit += int64(n)
-	signal(w.wake)
+	wakeup.Signal(w.wake)
 }
 
 // Held returns how many bytes from the leader are waiting for clients to read them.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // Timing holds the intervals of a link. The zero value is for tests with fake time: it starts no periodic timer.
@@ -78,7 +79,7 @@ func newWriter(conn net.Conn, t Timing) *writer {
 func (w *writer) appendLocked(id uint32, k kind, body []byte, more ...byte) {
 	size, last := headerSize+len(body)+len(more), len(w.chunks)-1
 	if last < 0 && !w.corked {
-		signal(w.wake)
+		wakeup.Signal(w.wake)
 	}
 	if last < 0 || cap(w.chunks[last])-len(w.chunks[last]) < size {
 		w.chunks, last = append(w.chunks, buffer.Borrow(max(size, buffer.Large))), last+1
@@ -99,7 +100,7 @@ func (w *writer) uncork() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.corked = false; len(w.chunks) > 0 {
-		signal(w.wake)
+		wakeup.Signal(w.wake)
 	}
 }
 
@@ -167,7 +168,7 @@ func (w *writer) close(within time.Duration) {
 	if !again || within == 0 {
 		_ = w.conn.SetWriteDeadline(time.Now().Add(within)) // fails only if the connection is already closed
 	}
-	signal(w.wake)
+	wakeup.Signal(w.wake)
 }
 
 // run is the writer's goroutine. It returns after close, or when a write fails.
@@ -210,7 +211,7 @@ func (w *writer) take(spare [][]byte, p *pacer) (chunks [][]byte, closed bool) {
 	}
 	p.behind = w.scheduleLocked()
 	if p.behind {
-		signal(w.wake)
+		wakeup.Signal(w.wake)
 	}
 	chunks, w.chunks, w.ready = w.chunks, spare[:0], 0
 	return chunks, w.closed
@@ -244,14 +245,6 @@ type pacer struct {
 func (p *pacer) wait(pace time.Duration) {
 	if p.busy && !p.behind {
 		time.Sleep(pace - time.Since(p.wrote)) //nolint:forbidigo // the delay is the purpose
-	}
-}
-
-// signal wakes the goroutine that waits on a channel with a capacity of one.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

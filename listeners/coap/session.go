@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/datagram"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -103,12 +104,7 @@ func (d *device) logIn(ctx context.Context, who login) (*session, error) {
 	return s, nil
 }
 
-func (d *device) wakeUp() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
-}
+func (d *device) wakeUp() { wakeup.Signal(d.wake) }
 
 // dropEnded removes the sessions that the server has ended, and notifies their observers.
 func (d *device) dropEnded() {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/datagram"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // conn is the stream of a QUIC connection as a net.Conn.
@@ -121,14 +122,7 @@ func (c *conn) closeTimeout() time.Duration {
 	return min(time.Second+4*c.quic.ConnectionStats().SmoothedRTT, 5*time.Second)
 }
 
-func (c *conn) isClosed() bool {
-	select {
-	case <-c.closed:
-		return true
-	default:
-		return false
-	}
-}
+func (c *conn) isClosed() bool { return wakeup.IsClosed(c.closed) }
 
 func (c *conn) unlessClosed(set func(time.Time) error, t time.Time) error {
 	c.mu.Lock()

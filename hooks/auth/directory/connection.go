@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -103,7 +104,7 @@ func (s *Source) reverifyOne(ctx context.Context, v Reverifier, e *entry, passwo
 		if e.proof.is(&r) {
 			e.proof.last.Store(nil) // AdmitKnown must not accept it either
 		}
-		signal(s.changed)
+		wakeup.Signal(s.changed)
 	}
 	return nil
 }

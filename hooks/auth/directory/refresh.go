@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -135,15 +136,7 @@ func (s *Source) evict(connected map[string]*auth.Request, at time.Time) {
 // Prepare schedules a full refresh for right after the reload, so the reload never
 // waits for the Backend.
 func (s *Source) Prepare() (apply func(), err error) {
-	return func() { signal(s.wake) }, nil
-}
-
-// signal asks run to do something; repeated pending requests are merged.
-func signal(run chan struct{}) {
-	select {
-	case run <- struct{}{}:
-	default:
-	}
+	return func() { wakeup.Signal(s.wake) }, nil
 }
 
 // Changed returns false: changes are detected by polling.

@@ -20,6 +20,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/ratelimit"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/internal/yield"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -250,11 +251,11 @@ func (s *Source) query(ctx context.Context, f func(ctx context.Context) error) e
 		s.log.Warn(`authentication backend unavailable; clients that need it are refused with "server unavailable" until it recovers`, "source", s.o.Name, "err", err)
 	case recovered:
 		s.log.Info("authentication backend available", "source", s.o.Name)
-		signal(s.changed) // for connected clients whose data could not be read
+		wakeup.Signal(s.changed) // for connected clients whose data could not be read
 	case unchanged:
 		if errors.Is(err, ErrNoAnswer) && s.health.shouldLog(time.Now()) {
 			s.log.Warn("authentication backend returned no valid response", "source", s.o.Name, "err", err)
-			signal(s.pingNow)
+			wakeup.Signal(s.pingNow)
 		}
 	}
 	return err
@@ -304,7 +305,7 @@ func (s *Source) store(key string, e *entry) *entry {
 	}
 	s.users[key] = e
 	if !reflect.DeepEqual(old.user, e.user) || e.decisions.differs(old.decisions) {
-		signal(s.changed)
+		wakeup.Signal(s.changed)
 	}
 	return e
 }

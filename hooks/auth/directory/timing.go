@@ -3,6 +3,8 @@ package directory
 import (
 	"cmp"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // timing holds the options that can change while a Source runs. It is replaced as a whole.
@@ -12,6 +14,6 @@ type timing struct{ timeout, refresh, admitKnown time.Duration }
 func (s *Source) SetTiming(timeout, refresh, admitKnown time.Duration) {
 	next := &timing{cmp.Or(timeout, 5*time.Second), cmp.Or(refresh, time.Minute), admitKnown}
 	if old := s.timing.Swap(next); old != nil && old.refresh != next.refresh {
-		signal(s.pingNow) // run then sets its timer again
+		wakeup.Signal(s.pingNow) // run then sets its timer again
 	}
 }

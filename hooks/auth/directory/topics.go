@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -119,7 +120,7 @@ func (s *Source) renew(ctx context.Context, cache *decisionCache, r *auth.Reques
 	fetchedAt := time.Now()
 	v, err := s.queryTopic(ctx, d, r, q)
 	if err == nil && cache.put(q, v, fetchedAt, held) {
-		signal(s.changed)
+		wakeup.Signal(s.changed)
 	}
 	return err
 }

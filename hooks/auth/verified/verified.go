@@ -22,6 +22,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -168,10 +169,7 @@ func (p *Passwords) Add(l Login) {
 		p.pending = append(p.pending, record)
 	}
 	p.mu.Unlock()
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(p.wake)
 }
 
 func (p *Passwords) notebook() *mqtt.Notebook {

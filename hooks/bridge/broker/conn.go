@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -123,15 +124,7 @@ func (t *Target) newConn(stream net.Conn, watched *client.WatchedConn, reader *p
 }
 
 // wakeUp makes the writer check for work.
-func (c *conn) wakeUp() { signal(c.wake) }
-
-// signal wakes the goroutine that waits on a channel of capacity 1.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
-}
+func (c *conn) wakeUp() { wakeup.Signal(c.wake) }
 
 // append queues a packet, which must be valid, for writing. The caller holds Target.mu.
 func (c *conn) append(pk packets.Packet) {

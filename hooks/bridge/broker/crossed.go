@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -54,7 +55,7 @@ func (n *notes) swapCrossed(topic string, payload []byte) (same bool) {
 		r.sums[key] = sum
 	}
 	r.unsaved[key] = true
-	signal(n.wake)
+	wakeup.Signal(n.wake)
 	return false
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // Mosquitto 2.0.11 keeps the No Local option of an existing subscription, such as one of release 0.5. Replacing the
@@ -39,7 +40,7 @@ func (t *Target) noteSent(c *conn, m *bridge.Message) {
 	if p.watching {
 		p.firstAt.Store(new(t.publishedAt(m).Truncate(time.Millisecond)))
 		t.notes.update(func(s *syncState) { s.NeedsEcho = true })
-		signal(p.wake)
+		wakeup.Signal(p.wake)
 	}
 	p.sent.Store(p.due)
 	p.due, p.watching = false, false
@@ -51,7 +52,7 @@ func (p *echoProbe) noteEcho(retained bool, publishedAt time.Time) {
 	followsRefresh := first != nil && (!retained || (!first.IsZero() && !publishedAt.Before(*first)))
 	if (p.sent.Load() || followsRefresh) && !p.returned.Load() {
 		p.returned.Store(true)
-		signal(p.wake)
+		wakeup.Signal(p.wake)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -58,7 +59,7 @@ func (t *Target) countReplayed(r *replay, pk *packets.Publish) {
 	}
 	key := replayKey(pk.Topic)
 	r.Counts[key], r.Begun = replayCount{r.Counts[key].Copies + 1, pk.PacketID}, true
-	signal(t.notes.wake)
+	wakeup.Signal(t.notes.wake)
 }
 
 func (t *Target) addReplay(c *conn) {

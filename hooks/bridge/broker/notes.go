@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -220,7 +221,7 @@ func (n *notes) update(change func(*syncState)) syncState {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	change(&n.state)
-	signal(n.wake)
+	wakeup.Signal(n.wake)
 	return n.state
 }
 
@@ -231,7 +232,7 @@ func (n *notes) addMissed(topic string) bool {
 	if !n.missed[topic] && !n.closed && len(n.missed) < maxTrackedTopics {
 		topic = strings.Clone(topic)
 		n.missed[topic], n.unsaved[topic] = true, true
-		signal(n.wake)
+		wakeup.Signal(n.wake)
 	}
 	return n.missed[topic]
 }
@@ -241,7 +242,7 @@ func (n *notes) removeMissed(topic string) {
 	defer n.mu.Unlock()
 	delete(n.missed, topic)
 	n.unsaved[topic] = true
-	signal(n.wake)
+	wakeup.Signal(n.wake)
 }
 
 func (n *notes) isMissed(topic string) bool {
@@ -267,7 +268,7 @@ func (n *notes) saveLoop(ctx context.Context, collect func()) {
 		collect()
 		if pause = saveInterval; n.save(ctx) != nil { // the server reports a failing store
 			pause = saveTimeout
-			signal(n.wake)
+			wakeup.Signal(n.wake)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/retainedmark"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -99,7 +100,7 @@ func (t *Target) handleSuback(c *conn, pk *packets.Suback) {
 		c.sync.replay.Begun = true
 		c.sync.marked = c.sync.marked || reportsPending(&pk.Properties)
 		c.sync.replay.Reported = c.sync.replay.Reported || c.sync.marked
-		signal(t.notes.wake)
+		wakeup.Signal(t.notes.wake)
 	}
 	if c.applyCodes(pk.Codes); !expected || len(c.subscribing) > 0 || c.incomplete {
 		t.mu.Unlock()

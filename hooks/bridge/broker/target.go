@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -153,7 +154,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) { t.send(m, false, do
 
 func (t *Target) send(m *bridge.Message, fromLane bool, done func(error)) {
 	given := time.Now()
-	signal(t.notes.wake) // see recoverOverflow
+	wakeup.Signal(t.notes.wake) // see recoverOverflow
 	t.mu.Lock()
 	hasExpired := t.awaitRoom(m, fromLane, given)
 	if hasExpired {

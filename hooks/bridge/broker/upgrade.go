@@ -8,6 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // Release 0.5 did not record the topics whose retained message it had discarded. For each address and topic, it stored
@@ -64,5 +65,5 @@ func (n *notes) dropHashes() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.oldHashes, n.converted = nil, true
-	signal(n.wake)
+	wakeup.Signal(n.wake)
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // explain adds a suggested fix to a Kafka error.
@@ -71,21 +73,14 @@ func (d *dials) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.
 	defer d.mu.Unlock()
 	if err != nil {
 		d.address, d.err = address, err
-		d.notify()
+		wakeup.Signal(d.changed)
 	} else if d.address == address {
 		d.err = nil
 	}
 }
 
 // OnBrokerDisconnect is called when a connection has ended.
-func (d *dials) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) { d.notify() }
-
-func (d *dials) notify() {
-	select {
-	case d.changed <- struct{}{}:
-	default:
-	}
-}
+func (d *dials) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) { wakeup.Signal(d.changed) }
 
 // last returns the last failure to connect to an advertised broker, or nil.
 func (d *dials) last() error {

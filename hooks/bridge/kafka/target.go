@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // Records are produced asynchronously with an idempotent producer, and normally complete in the client's
@@ -233,10 +234,7 @@ func (t *Target) holdForResend(s *outbound, err error) bool {
 	t.holding = true
 	t.recall()
 	t.finishLocked(s)
-	select {
-	case t.failureWake <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(t.failureWake)
 	return true
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // Target forwards messages to RabbitMQ. Create one with New.
@@ -90,10 +91,8 @@ func (t *Target) run() {
 			err = t.serve(c)
 			c.close()
 		}
-		select {
-		case <-t.stopping:
+		if wakeup.IsClosed(t.stopping) {
 			return
-		default:
 		}
 		if served && (t.isolate(err) || t.suspect(err)) {
 			i--                 // the same node

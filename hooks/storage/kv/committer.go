@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // Group commit works as follows.
@@ -253,12 +254,7 @@ func (c *Committer) lazyTimeout() {
 	c.signal()
 }
 
-func (c *Committer) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *Committer) signal() { wakeup.Signal(c.wake) }
 
 // run is started by NewCommitter and ends when Close was called and the queue is
 // empty. It owns the group being applied and calls every done function.

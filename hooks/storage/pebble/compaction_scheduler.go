@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // grantInterval is how often the limit on concurrent compactions is read while it is reached. Pebble does not
@@ -113,11 +115,6 @@ func (s *compactionScheduler) release() {
 	s.running--
 }
 
-func (s *compactionScheduler) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *compactionScheduler) signal() { wakeup.Signal(s.wake) }
 
 var _ pebble.CompactionScheduler = (*compactionScheduler)(nil)

@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // deadRanges tracks the deleted ranges of notebook records that have not been compacted yet, such as the
@@ -59,12 +60,7 @@ func (d *deadRanges) extendQueues(span keySpan) {
 	d.signal()
 }
 
-func (d *deadRanges) signal() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
-}
+func (d *deadRanges) signal() { wakeup.Signal(d.wake) }
 
 func (d *deadRanges) extend(run string, span keySpan) {
 	d.mu.Lock()

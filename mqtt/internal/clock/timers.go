@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/pause"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // Timer calls its owner at a set instant, for example at the end of a Keep Alive, a session, a Will Delay
@@ -54,10 +55,7 @@ func (ts *Timers) Set(t *Timer, at Instant) {
 	ts.wakeAt = min(ts.wakeAt, at)
 	ts.mu.Unlock()
 	if earlier {
-		select {
-		case ts.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Signal(ts.wake)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
@@ -325,10 +326,7 @@ func (s *Scheduler) scheduleLocked(e *entry) {
 	if e.index > 0 {
 		return
 	}
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(s.wake)
 }
 
 func (s *Scheduler) addLocked(e *entry) {

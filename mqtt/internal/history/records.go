@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/topics"
@@ -68,10 +69,7 @@ func (h *History) segmentLocked(at, time Time) *segment {
 	}
 	*open = &segment{first: at, earliest: time, began: time, counted: h.owner.opts.CountUsage}
 	h.segments = append(h.segments, *open)
-	select {
-	case h.owner.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(h.owner.wake)
 	return *open
 }
 

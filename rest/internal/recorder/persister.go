@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/wakeup"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -78,12 +79,7 @@ func (p *persister) awaitLoaded() {
 	}
 }
 
-func (p *persister) saveSoon() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
+func (p *persister) saveSoon() { wakeup.Signal(p.wake) }
 
 // close saves one last time. It must be called after run has returned.
 func (p *persister) close() {

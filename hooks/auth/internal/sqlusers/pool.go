@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth/directory"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 var (
@@ -106,12 +107,7 @@ func (p *Pool) count(more int) int {
 	return p.open
 }
 
-func (p *Pool) allow() {
-	select {
-	case p.mayOpen <- struct{}{}:
-	default:
-	}
-}
+func (p *Pool) allow() { wakeup.Signal(p.mayOpen) }
 
 func (p *Pool) discard(conn Database) {
 	_ = conn.Close() // the error no longer matters
