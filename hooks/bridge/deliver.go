@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
@@ -22,9 +23,7 @@ func Deliver(f func(ctx context.Context, m *Message) error) Target {
 type funcTarget struct {
 	f   func(context.Context, *Message) error
 	sem chan struct{} // a semaphore, held while Send runs
-
-	mu  sync.Mutex
-	run *funcTargetRun
+	run atomic.Pointer[funcTargetRun]
 }
 
 // funcTargetRun is the state of a funcTarget between Open and Close.
@@ -36,12 +35,6 @@ type funcTargetRun struct {
 	closing  sync.Once
 }
 
-func (t *funcTarget) current() *funcTargetRun {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.run
-}
-
 // Open implements Target.
 func (t *funcTarget) Open(link Link) error {
 	if t.f == nil {
@@ -49,16 +42,14 @@ func (t *funcTarget) Open(link Link) error {
 	}
 	r := &funcTargetRun{link: link, stopping: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	t.mu.Lock()
-	t.run = r
-	t.mu.Unlock()
+	t.run.Store(r)
 	link.Up()
 	return nil
 }
 
 // Send implements Target.
 func (t *funcTarget) Send(m *Message, done func(error)) {
-	r := t.current()
+	r := t.run.Load()
 	t.sem <- struct{}{}
 	defer func() { <-t.sem }()
 	recovery := retry.Recovery{Report: r.link.Down}
@@ -78,7 +69,7 @@ func (t *funcTarget) Send(m *Message, done func(error)) {
 
 // Close waits for a running call of f, and cancels it when ctx is done.
 func (t *funcTarget) Close(ctx context.Context) error {
-	r := t.current()
+	r := t.run.Load()
 	if r == nil {
 		return nil
 	}

@@ -72,7 +72,7 @@ func (b *Bridge) emit(e Event, cl *mqtt.Client, details func() *Details) {
 	}
 }
 
-func (b *Bridge) wants(e Event) bool { return slices.Contains(b.current().Events, e) }
+func (b *Bridge) wants(e Event) bool { return slices.Contains(b.Options().Events, e) }
 
 // add queues an event. Like a QoS 0 message, it cannot make the queue refuse publishers.
 func (b *Bridge) add(e Event, about mqtt.Collected, details *Details) {

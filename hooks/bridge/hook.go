@@ -107,7 +107,6 @@ type Bridge struct {
 	options   Options
 	forwarder *forwarder    // nil before Attach, and if the target could not be opened
 	resumed   chan struct{} // closed while the bridge is not paused
-	paused    bool
 }
 
 // New returns a Bridge, which AddHook starts. An error names the invalid option.
@@ -125,9 +124,11 @@ func New(o Options) (*Bridge, error) {
 func (b *Bridge) ID() string { return "bridge-" + b.Name() }
 
 // Name returns the bridge's name.
-func (b *Bridge) Name() string { return b.current().Name }
+func (b *Bridge) Name() string { return b.Options().Name }
 
-func (b *Bridge) current() Options {
+// Options returns the current options with defaults applied, except for those of Queue, whose limits are in Status. The
+// caller must not modify the slices.
+func (b *Bridge) Options() Options {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.options
@@ -146,7 +147,7 @@ var (
 
 // Attach is called by AddHook.
 func (b *Bridge) Attach(s *mqtt.Server) error {
-	o := b.current()
+	o := b.Options()
 	if o.Target == nil {
 		return errors.New("bridge: create the bridge with New")
 	}
@@ -192,7 +193,7 @@ func (b *Bridge) startForwarder(o *Options, queue *queueControl) error {
 func (b *Bridge) Change(o Options) error {
 	b.changing.Lock()
 	defer b.changing.Unlock()
-	before := b.current()
+	before := b.Options()
 	o.Name, o.Logger = before.Name, before.Logger
 	o, err := o.withDefaults()
 	if err != nil {
@@ -293,8 +294,8 @@ func (b *Bridge) Pause() {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.paused {
-		b.paused, b.resumed = true, make(chan struct{})
+	if wakeup.IsClosed(b.resumed) {
+		b.resumed = make(chan struct{})
 		b.log.Info("bridge paused")
 	}
 }
@@ -307,8 +308,7 @@ func (b *Bridge) Resume() {
 	b.persister.paused.Store(false)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.paused {
-		b.paused = false
+	if !wakeup.IsClosed(b.resumed) {
 		close(b.resumed)
 		b.log.Info("bridge resumed")
 	}

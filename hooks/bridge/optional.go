@@ -41,10 +41,8 @@ type NewStoreReporter interface {
 	ReportNoSubscriber()
 }
 
-// RetainedQueue is a OfflineState that lets its target synchronize retained messages.
+// RetainedQueue is an OfflineState that lets its target synchronize retained messages.
 type RetainedQueue interface {
-	inboundQueue
-
 	// ObserveRetained may be called only from OfflineFilter. Connections then no longer begin with all retained
 	// messages. Unless f is nil, it is called for each retained message that is about to be queued, and must not block.
 	ObserveRetained(f func(topic string, payload []byte, at time.Time))
@@ -54,7 +52,7 @@ type RetainedQueue interface {
 	Flush(ctx context.Context)
 	// QueueRetained queues a topic's retained message, unless the bridge published it.
 	QueueRetained(topic string) error
-	// QueueAllRetained does that for all topics of the
+	// QueueAllRetained does that for all topics of the bridge's filters.
 	QueueAllRetained()
 	// Overflowed returns how many messages the queue has ever dropped for lack of room.
 	Overflowed() int64
@@ -68,11 +66,7 @@ type RetainedQueue interface {
 	Warn(problem error)
 	// ReportSync sets Status.RetainedSync.
 	ReportSync(state string)
-}
-
-// inboundQueue is the part of a RetainedQueue that concerns the delivery of inbound messages.
-type inboundQueue interface {
-	// HasSubscriber reports whether a topic has a subscriber other than the
+	// HasSubscriber reports whether a topic has a subscriber other than the bridge.
 	HasSubscriber(topic string) bool
 	// CountUndelivered counts an inbound message as dropped: as expired for ErrExpired, and otherwise as refused.
 	CountUndelivered(topic string, why error)

@@ -78,7 +78,7 @@ func (p *priority) belongs(t PriorityTarget, high bool, topic string, about *mqt
 // It is nil if no topic has priority, and no such message is left.
 func (b *Bridge) Priority() *Bridge {
 	high := b.priority.bridge.Load()
-	if high == nil || hasPriorityTopics(b.current().Target) {
+	if high == nil || hasPriorityTopics(b.Options().Target) {
 		return high
 	}
 	if s := high.Status(); s.Waiting == 0 && s.Refused == 0 {
@@ -135,7 +135,7 @@ func (b *Bridge) startPriority(o *Options) error {
 	if high == nil {
 		return b.attachPriority(&own)
 	}
-	if former, ok := b.current().Target.(PriorityTarget); ok { // for the handover
+	if former, ok := b.Options().Target.(PriorityTarget); ok { // for the handover
 		own.Filters = slices.Concat(own.Filters, former.PriorityFilters())
 	}
 	return high.Change(own)
@@ -197,7 +197,7 @@ func (b *Bridge) stopPriority() {
 	}
 	_ = high.Stop() // it never fails
 	main, isLoaded := b.collector.Session()
-	isNeeded := wakeup.IsClosed(b.collector.Stopping()) && hasPriorityTopics(b.current().Target)
+	isNeeded := wakeup.IsClosed(b.collector.Stopping()) && hasPriorityTopics(b.Options().Target)
 	if s := high.Status(); isLoaded && !isNeeded && s.Waiting+s.Refused+main.Queued+main.Inflight == 0 {
 		b.recordPriority(nil)
 	}

@@ -126,7 +126,7 @@ func (b *Bridge) isStillRetained(m *Message) bool {
 	if !ok {
 		return len(m.Payload) == 0
 	}
-	o := b.current()
+	o := b.Options()
 	isDerived := o.Queue.Choose != nil || len(o.Filters) == 0 // its payload may differ from the published one
 	return bytes.Equal(current.Payload, m.Payload) || isDerived && current.PublishedAt.Sub(m.At).Abs() < time.Millisecond
 }

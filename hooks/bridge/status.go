@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
 // Status is a bridge's current state and its counters since it was created.
@@ -86,7 +87,7 @@ type stats struct {
 func (b *Bridge) Status() Status {
 	b.mu.Lock()
 	c := b.forwarder
-	st := Status{Name: b.options.Name, Paused: b.paused, Dropped: map[string]int64{}, TotalDropped: map[string]int64{}}
+	st := Status{Name: b.options.Name, Paused: b.resumed != nil && !wakeup.IsClosed(b.resumed), Dropped: map[string]int64{}, TotalDropped: map[string]int64{}}
 	b.mu.Unlock()
 	f := &b.stats
 	direct := f.direct.Load()

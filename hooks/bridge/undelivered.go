@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// HasSubscriber implements inboundQueue.
+// HasSubscriber implements RetainedQueue.
 func (q *queueControl) HasSubscriber(topic string) bool {
 	receives := func(s mqtt.SubscriptionInfo) bool {
 		return !s.Denied && s.ClientID != q.bridge.collector.ClientID()
@@ -24,7 +24,7 @@ func (q *queueControl) HasSubscriber(topic string) bool {
 	}
 }
 
-// CountUndelivered implements inboundQueue.
+// CountUndelivered implements RetainedQueue.
 func (q *queueControl) CountUndelivered(topic string, why error) {
 	f := &q.bridge.stats
 	if errors.Is(why, ErrExpired) {

@@ -39,3 +39,18 @@ func (r *Recovery) FailedFor(done <-chan struct{}, cause error, delay time.Durat
 	}
 	return Wait(done, max(r.Backoff.Next(), delay))
 }
+
+// Link receives the state of a remote system.
+type Link interface {
+	Up()
+	Down(cause error)
+}
+
+// Report passes the result of a check to a link; nil means that the remote system works.
+func Report(link Link, err error) {
+	if err == nil {
+		link.Up()
+	} else {
+		link.Down(err)
+	}
+}

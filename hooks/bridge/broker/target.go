@@ -192,6 +192,13 @@ func (t *Target) send(m *bridge.Message, fromLane bool, done func(error)) {
 	}
 }
 
+// wakeWaiters makes those who wait for t.changed notice a deadline.
+func (t *Target) wakeWaiters() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.changed.Broadcast()
+}
+
 // isClosed reports whether the main queue or the lane accepts no more messages. The caller holds t.mu.
 func (t *Target) isClosed(fromLane bool) bool { return t.closed || (fromLane && t.lane.closing) }
 
@@ -216,11 +223,7 @@ func (t *Target) awaitRoom(m *bridge.Message, fromLane bool, given time.Time) (h
 	lifetime := time.Duration(m.Properties.MessageExpiryInterval) * time.Second
 	mayExpire := lifetime > 0 && t.outbox.parked[m] == nil // transmit ends the flow of a parked message
 	if mayExpire {
-		defer time.AfterFunc(lifetime, func() {
-			t.mu.Lock()
-			defer t.mu.Unlock()
-			t.changed.Broadcast()
-		}).Stop()
+		defer time.AfterFunc(lifetime, t.wakeWaiters).Stop()
 	}
 	for mustWait() {
 		if mayExpire && time.Since(given) >= lifetime {
@@ -285,11 +288,7 @@ func (t *Target) Close(ctx context.Context) error {
 	if t.stop == nil {
 		return nil // it was never opened
 	}
-	defer context.AfterFunc(ctx, func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.changed.Broadcast()
-	})()
+	defer context.AfterFunc(ctx, t.wakeWaiters)()
 	t.mu.Lock()
 	t.closed = true
 	t.changed.Broadcast()
@@ -371,11 +370,7 @@ func (t *Target) waitForDemand(ctx context.Context) bool {
 	if t.o.Idle == 0 {
 		return true
 	}
-	defer context.AfterFunc(ctx, func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.changed.Broadcast()
-	})()
+	defer context.AfterFunc(ctx, t.wakeWaiters)()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for ctx.Err() == nil && t.waiting == 0 && t.outbox.empty() {

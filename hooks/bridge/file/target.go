@@ -42,7 +42,7 @@ func New(o Options) (*Target, error) {
 	if t.name, t.line, err = o.templates(); err != nil {
 		return nil, fmt.Errorf("file: %w", err)
 	}
-	t.queue = batch.New(batch.Options{Size: batchSize, Bytes: batchBytes, Deliver: t.deliver, Check: t.check})
+	t.queue = batch.New(batch.Options{Size: batchSize, Bytes: batchBytes, Templates: []*bridge.Template{t.name, t.line}, Deliver: t.deliver, Check: t.check})
 	return t, nil
 }
 
@@ -55,13 +55,7 @@ func (t *Target) Open(link bridge.Link) error {
 
 // Send puts a message into the next batch. Messages that were retained before the bridge
 // existed have no time; they are skipped and done at once.
-func (t *Target) Send(m *bridge.Message, done func(error)) {
-	if err := bridge.CheckPayload(m, t.name, t.line); err != nil && !m.At.IsZero() {
-		done(bridge.Malformed(err))
-		return
-	}
-	t.queue.Send(m, done)
-}
+func (t *Target) Send(m *bridge.Message, done func(error)) { t.queue.Send(m, done) }
 
 // Close writes the pending messages until ctx is done.
 func (t *Target) Close(ctx context.Context) error {
@@ -76,11 +70,7 @@ func (t *Target) Removed() int64 { return t.files.removed.Load() }
 // directory replaced, in the meantime.
 func (t *Target) check(context.Context) time.Duration {
 	_ = t.files.close() // no write is in progress
-	if err := t.files.open(); err != nil {
-		t.link.Down(err)
-	} else {
-		t.link.Up()
-	}
+	retry.Report(t.link, t.files.open())
 	return checkInterval
 }
 

@@ -56,12 +56,8 @@ func (t *Target) run() {
 
 // reportState reports the connection state to the bridge; nil means that Kafka is reachable.
 func (t *Target) reportState(err error) {
-	switch {
-	case t.ctx.Err() != nil, errors.Is(err, kgo.ErrClientClosed): // the errors are due to shutdown, or to a new client
-	case err == nil:
-		t.link.Up()
-	default:
-		t.link.Down(err)
+	if t.ctx.Err() == nil && !errors.Is(err, kgo.ErrClientClosed) { // otherwise the error is due to shutdown, or to a new client
+		retry.Report(t.link, err)
 	}
 }
 

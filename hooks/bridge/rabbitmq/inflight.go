@@ -66,7 +66,7 @@ func (t *Target) serve(c *connection) error {
 	t.returned, t.blocked = map[string]string{}, false
 	if !t.unverified {
 		t.window = initialWindow
-		t.reportState(nil)
+		t.link.Up()
 	}
 	stopping, inbox := t.stopping, t.inbox
 	for {
@@ -76,7 +76,7 @@ func (t *Target) serve(c *connection) error {
 				return nil
 			}
 			if !t.blocked {
-				t.reportState(nil)
+				t.link.Up()
 			}
 		}
 		next := inbox
@@ -213,7 +213,7 @@ func (t *Target) accepted() {
 	t.recovery.Succeeded()
 	t.unverified = false
 	if len(t.nacked) == 0 && !t.blocked {
-		t.reportState(nil)
+		t.link.Up()
 	}
 	if t.window > 0 && t.window < maxInflight {
 		if t.window = min(t.window+3, maxInflight); t.window > initialWindow && time.Now().Before(t.cautiousUntil) {
@@ -248,9 +248,9 @@ func (t *Target) messageID(s *outbound) string { return t.id + "-" + strconv.For
 func (t *Target) alarm(a amqp.Blocking) {
 	t.blocked = a.Active
 	if a.Active {
-		t.reportState(fmt.Errorf("rabbitmq: the server is blocking publishers: %s; see the alarms in rabbitmq-diagnostics status", a.Reason))
+		t.link.Down(fmt.Errorf("rabbitmq: the server is blocking publishers: %s; see the alarms in rabbitmq-diagnostics status", a.Reason))
 	} else if !t.unverified {
-		t.reportState(nil)
+		t.link.Up()
 	}
 }
 

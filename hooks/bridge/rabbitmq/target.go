@@ -103,17 +103,8 @@ func (t *Target) run() {
 		if served || (i+1)%len(t.options.Addresses) == 0 {
 			t.recovery.Failed(t.stopping, t.explain(err))
 		} else {
-			t.reportState(t.explain(err)) // the next address may work
+			t.link.Down(t.explain(err)) // the next address may work
 		}
-	}
-}
-
-// reportState reports the connection state to the bridge; nil means that RabbitMQ accepts messages.
-func (t *Target) reportState(err error) {
-	if err == nil {
-		t.link.Up()
-	} else {
-		t.link.Down(err)
 	}
 }
 

@@ -150,11 +150,7 @@ func (n *health) change(f func()) {
 	if err == nil && n.stuck > 0 {
 		err = n.lastErr
 	}
-	if err == nil {
-		n.link.Up()
-	} else {
-		n.link.Down(err)
-	}
+	retry.Report(n.link, err)
 }
 
 var _ bridge.Target = (*Target)(nil)

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,14 +67,9 @@ func New(o Options) (*Target, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sql: %w", err)
 	}
-	t := &Target{address: db.String(), timeout: o.Timeout, statement: s, database: db}
-	if t.timeout == 0 {
-		t.timeout = defaultTimeout
-	}
-	if o.BatchSize == 0 {
-		o.BatchSize = defaultBatch
-	}
-	t.queue = batch.New(batch.Options{Size: min(o.BatchSize, db.maximumRows()), Bytes: batchBytes, Deliver: t.deliver, Check: t.check})
+	t := &Target{address: db.String(), timeout: cmp.Or(o.Timeout, defaultTimeout), statement: s, database: db}
+	size := min(cmp.Or(o.BatchSize, defaultBatch), db.maximumRows())
+	t.queue = batch.New(batch.Options{Size: size, Bytes: batchBytes, Templates: []*bridge.Template{s.template}, Deliver: t.deliver, Check: t.check})
 	return t, nil
 }
 
@@ -86,13 +82,7 @@ func (t *Target) Open(link bridge.Link) error {
 
 // Send puts a message into the next batch. Messages that were retained before the bridge
 // existed have no time; they are skipped and done at once.
-func (t *Target) Send(m *bridge.Message, done func(error)) {
-	if err := bridge.CheckPayload(m, t.statement.template); err != nil && !m.At.IsZero() {
-		done(bridge.Malformed(err))
-		return
-	}
-	t.queue.Send(m, done)
-}
+func (t *Target) Send(m *bridge.Message, done func(error)) { t.queue.Send(m, done) }
 
 // Close writes the pending messages until ctx is done.
 func (t *Target) Close(ctx context.Context) error {

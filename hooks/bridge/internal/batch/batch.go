@@ -26,6 +26,8 @@ type Options struct {
 	// Delay is how long the first message waits for others. With 0 a batch is what
 	// arrived while the previous one was being delivered.
 	Delay time.Duration
+	// Templates are those that need a well-formed payload; see bridge.CheckPayload.
+	Templates []*bridge.Template
 	// Deliver delivers a batch and calls Done for each finished message. It returns when ctx is done;
 	// unfinished messages stay in the bridge's queue. It also returns right after calling Done with an error
 	// from bridge.Suspect, and the remaining messages are then returned to the bridge.
@@ -63,6 +65,10 @@ func (q *Queue) Open() {
 func (q *Queue) Send(m *bridge.Message, done func(error)) {
 	if m.Event == bridge.Published && m.At.IsZero() {
 		done(bridge.ErrNoNews)
+		return
+	}
+	if err := bridge.CheckPayload(m, q.options.Templates...); err != nil {
+		done(bridge.Malformed(err))
 		return
 	}
 	select {
