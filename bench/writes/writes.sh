@@ -21,16 +21,16 @@ device() {
 # written prints the bytes written to a block device: https://docs.kernel.org/block/stat.html
 written() { awk '{ printf "%.0f", $7 * 512 }' "/sys/block/${1#/dev/}/stat"; }
 
-# measure NAME PORT DURABILITY [QOS] prints the result of one setup. Without QOS, it has no clients.
+# measure NAME PORT SETTING [QOS] prints the result of one setup. Without QOS, it has no clients.
 measure() (
-	name=$1 port=$2 durability=$3 qos=${4:-} clients=()
+	name=$1 port=$2 setting=$3 qos=${4:-} clients=()
 	dir=$(mktemp -d)
 	trap 'kill $(jobs -p) 2>/dev/null || true; wait; umount "$dir/disk" || true; rm -rf "$dir"' EXIT
 	mkdir "$dir/disk"
 	mkfs.ext4 -q -E lazy_itable_init=0,lazy_journal_init=0 "$dir/image" 4G >/dev/null
 	flock "$0" mount -o loop "$dir/image" "$dir/disk"
 	disk=$(findmnt -no SOURCE "$dir/disk")
-	LINNET_STORE_DURABILITY=$durability "$linnet" serve --host 127.0.0.1 -p "$port" --wsport off --admin "127.0.0.1:$((port + 1))" \
+	env "LINNET_STORE_$setting" "$linnet" serve --host 127.0.0.1 -p "$port" --wsport off --admin "127.0.0.1:$((port + 1))" \
 		--data "$dir/disk/data" 2>"$dir/log" &
 	broker=$!
 	until grep -qs '"msg":"ready"' "$dir/log"; do
@@ -57,10 +57,11 @@ measure() (
 	echo "$name: $megabytes MB per day, $anonymous MB of anonymous memory, $(du -sB MB "$dir/disk/data" | cut -f 1) on disk"
 )
 
-measure idle 18830 fsync &
-measure qos0 18832 fsync 0 &
-measure qos1 18834 fsync 1 &
-measure qos1-os 18836 os 1 &
+measure idle 18830 DURABILITY=fsync &
+measure qos0 18832 DURABILITY=fsync 0 &
+measure qos1 18834 DURABILITY=fsync 1 &
+measure qos1-os 18836 DURABILITY=os 1 &
+measure qos1-delay 18838 SYNC_DELAY=1s 1 &
 status=0
 for job in $(jobs -p); do wait "$job" || status=1; done
 exit $status
