@@ -160,7 +160,7 @@ func (h *refusalHistory) settle() {
 	for _, line := range lines {
 		h.checkRecovery(slices.DeleteFunc(slices.Clone(line), (*fate).isOver), &st)
 		for i, f := range line {
-			h.checkMessage(f, line[i+1:], &st)
+			h.checkMessage(f, line[:i], line[i+1:], &st)
 		}
 	}
 	isExact := !h.hasFailures && !h.hasCrashed && !slices.ContainsFunc(h.messages, func(f *fate) bool { return f.isOver() && f.outcomes == 0 })
@@ -200,7 +200,7 @@ func (h *refusalHistory) checkRecovery(line []*fate, st *bridge.Status) {
 	}
 }
 
-func (h *refusalHistory) checkMessage(f *fate, later []*fate, st *bridge.Status) {
+func (h *refusalHistory) checkMessage(f *fate, earlier, later []*fate, st *bridge.Status) {
 	h.t.Helper()
 	switch {
 	case f.outcomes > 0 && !f.isOver():
@@ -209,7 +209,7 @@ func (h *refusalHistory) checkMessage(f *fate, later []*fate, st *bridge.Status)
 		h.t.Fatalf("%+v has no outcome", f)
 	case f.isDead && !isCondemned(f, later):
 		h.t.Fatalf("%+v is a dead letter", f)
-	case len(f.arrivals) > 1 && !f.mayRepeat && !f.wasEarly && !h.hasFailures:
+	case len(f.arrivals) > 1 && !f.mayRepeat && !f.wasEarly && !h.hasFailures && !passedMissing(f, earlier):
 		h.t.Fatalf("%+v is repeated", f)
 	case len(f.arrivals) == 0 || st.Waiting > 0 || h.hasCrashed && isCondemned(f, later): // a crash can undo a dead letter
 		return
@@ -219,6 +219,15 @@ func (h *refusalHistory) checkMessage(f *fate, later []*fate, st *bridge.Status)
 			h.t.Fatalf("%+v arrived last after %+v", f, next)
 		}
 	}
+}
+
+// passedMissing reports whether a message was accepted early in a way that wasEarly does not record: it passed a bad one whose
+// destination was missing, which hides from the bridge that it is bad.
+func passedMissing(f *fate, earlier []*fate) bool {
+	return slices.ContainsFunc(earlier, func(e *fate) bool {
+		isUndecided := slices.ContainsFunc(e.refusals, func(r refusal) bool { return r.heardAt > f.arrivals[0] })
+		return isUndecided && slices.ContainsFunc(e.refusals, func(r refusal) bool { return r.missing && r.at < f.arrivals[1] })
+	})
 }
 
 // isCondemned reports whether the promise lets a message become a dead letter: it was refused after a later one had arrived, or
