@@ -250,22 +250,33 @@ func (c *forwarder) buryDeferred(s *session) bool {
 	return true
 }
 
-// addProbes adds the retries that are due to the inbox, where they can serve as probes for a suspect. The target has no message.
+// addProbes adds retries to the inbox, where they can serve as probes for a suspect: one for each line that is blocked by
+// messages that have failed, and those that are due. The target has no message.
 func (c *forwarder) addProbes(suspect *inflight) {
-	s, isFirst := suspect.session, suspect.retry.Retried
+	s := suspect.session
 	for s.deferrals.active.Load() && c.buryDeferred(s) {
 	}
-	for more := s.deferrals.active.Load(); more && c.inbox.size() < c.receiveWindow()+minProbeWindow; isFirst = false {
-		var u *inflight
-		u, more = c.nextRetry(s, func(lines *waiting.Lines) waiting.Message {
-			if isFirst {
-				if m := lines.Probe(suspect.retry); m.Position != 0 {
+	out, hasUntried := map[uint64]bool{}, map[uint64]bool{}
+	retries := slices.DeleteFunc(append([]*inflight{suspect}, c.inbox.all()...), func(u *inflight) bool { return u.session != s || !u.retry.Retried })
+	for _, u := range retries {
+		if out[u.retry.Position] = true; u != suspect && u.failures() == 0 && !u.isEarly() {
+			hasUntried[u.retry.Destination] = true
+		}
+	}
+	next := func(lines *waiting.Lines) waiting.Message {
+		for ; len(retries) > 0; retries = retries[1:] {
+			if failed := retries[0].retry; !hasUntried[failed.Destination] {
+				hasUntried[failed.Destination] = true
+				if m := lines.Probe(failed, func(position uint64) bool { return out[position] }); m.Position != 0 {
 					return m
 				}
 			}
-			return lines.Next(time.Now(), waiting.Progress{Sent: s.deferrals.sentEnd.Load(), Settled: math.MaxUint64})
-		})
-		if u != nil {
+		}
+		return lines.Next(time.Now(), waiting.Progress{Sent: s.deferrals.sentEnd.Load(), Settled: math.MaxUint64})
+	}
+	for more := s.deferrals.active.Load(); more && c.inbox.size() < c.receiveWindow()+minProbeWindow; {
+		var u *inflight
+		if u, more = c.nextRetry(s, next); u != nil {
 			c.inbox.push(u)
 		}
 	}

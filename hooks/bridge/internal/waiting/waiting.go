@@ -33,7 +33,7 @@ const (
 	Pause = 5 * time.Second
 	// budget is how many scheduled retries may be refused in a round.
 	budget = 100
-	// probed is line.from after a Probe. Any message may then pass others, even refused ones, and is early if it does.
+	// probed is line.from after a Probe. Only Probe then adds to the pass, and a message is early if it passes any other.
 	probed = math.MaxUint64
 )
 
@@ -129,7 +129,7 @@ func (s *Lines) Holds(m Message, number uint64) bool {
 	case l == nil:
 		return false
 	case m.Retried:
-		return l.halt != 0 && l.halt < m.Position || l.from != probed && len(l.refused) > 0 && l.refused[0].Position < m.Position
+		return l.halt != 0 && l.halt < m.Position || len(l.refused) > 0 && l.refused[0].Position < m.Position
 	}
 	isLast := l.isOpen && !l.isHalted() && l.out == len(l.queue) && number >= l.behind
 	return !isLast // or a busy destination would never lose its line
@@ -336,7 +336,7 @@ func (s *Lines) advance(l *line, now time.Time) Message {
 		}
 	}
 	switch {
-	case l.isOpen && !l.isHalted() && l.out < l.window:
+	case l.isOpen && !l.isHalted() && l.from != probed && l.out < l.window:
 		return l.sendAfter(l.sent, cmp.Or(l.proof, math.MaxUint64))
 	case l.isOpen || l.out > 0:
 		return Message{}
@@ -366,15 +366,22 @@ func (l *line) sendAfter(after, before uint64) Message {
 	return Message{l.destination, l.sent, true}
 }
 
-// Probe returns another message from the line of a retried one that makes the target fail, or one with Position 0. Without
-// it, nothing might show whether that is a poison message.
-func (s *Lines) Probe(suspect Message) Message {
-	l := s.lines[suspect.Destination]
-	if l.out == 1 && (l.halt != 0 || l.sent >= l.queue[len(l.queue)-1]) { // a halt has returned the suspect's successors unsent
-		l.sent = suspect.Position
+// Probe returns another message from a line whose messages that are out all make the target fail, or one with Position 0.
+// Without it, nothing might show whether they are poison messages. It goes round those of a test, beginning after failed.
+func (s *Lines) Probe(failed Message, isOut func(position uint64) bool) Message {
+	l := s.lines[failed.Destination]
+	if l.from != probed || l.halt != 0 {
+		l.sent = failed.Position
 	}
 	l.refused, l.halt, l.from = nil, 0, probed
-	return l.sendAfter(l.sent, math.MaxUint64)
+	last := len(l.queue) - 1
+	tested := slices.DeleteFunc(slices.Concat(l.queue[:min(last, s.options.Tries)], l.queue[last:]), isOut)
+	if len(tested) == 0 {
+		return Message{}
+	}
+	i, _ := slices.BinarySearch(tested, l.sent+1)
+	l.out, l.sent = l.out+1, tested[i%len(tested)]
+	return Message{l.destination, l.sent, true}
 }
 
 // Cause returns the refusal of the destination that has accepted nothing for the longest time, or nil.

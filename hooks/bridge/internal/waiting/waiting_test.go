@@ -3,6 +3,7 @@ package waiting_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -63,16 +64,24 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// Otherwise a bad message behind a poison message would hide the valid ones from every round of probes.
-func TestProbesPassRefusedOnes(t *testing.T) {
-	lines, now := waiting.New(waiting.Options{Tries: 10, Window: 20, Messages: 100, Destinations: 100}), time.Now()
+// Whichever message makes the target fail, the probes reach each of the oldest ones and the newest, again and again.
+func TestProbesGoRound(t *testing.T) {
+	lines, now := waiting.New(waiting.Options{Tries: 3, Window: 20, Messages: 100, Destinations: 100}), time.Now()
 	lines.Refuse(waiting.Message{Position: 1}, errRefused, false, 0, now)
-	lines.Hold(waiting.Message{Position: 2})
-	lines.Hold(waiting.Message{Position: 3})
-	suspect := lines.Next(now.Add(waiting.Pause), waiting.Progress{})
-	bad, valid := lines.Probe(suspect), lines.Probe(suspect)
-	if lines.Refuse(bad, errRefused, false, 0, now); valid.Position != 3 || lines.Holds(valid, 0) {
-		t.Errorf("probe %d is held back", valid.Position)
+	for position := uint64(2); position <= 9; position++ {
+		lines.Hold(waiting.Message{Position: position})
+	}
+	now = now.Add(waiting.Pause)
+	lines.Refuse(lines.Next(now, waiting.Progress{}), errRefused, false, 0, now)
+	suspect := lines.Next(now, waiting.Progress{})
+	var got []uint64
+	for range 5 {
+		probe := lines.Probe(suspect, func(position uint64) bool { return position == suspect.Position })
+		got = append(got, probe.Position)
+		lines.Refuse(probe, errRefused, false, 0, now)
+	}
+	if want := []uint64{3, 9, 1, 3, 9}; suspect.Position != 2 || !slices.Equal(got, want) {
+		t.Errorf("the probes for message %d are %v, want %v for 2", suspect.Position, got, want)
 	}
 }
 
@@ -94,7 +103,7 @@ func TestFirstProbeFollowsTheSuspect(t *testing.T) {
 	lines.Halt(suspect)
 	lines.Hold(second)
 	lines.Hold(third)
-	if probe := lines.Probe(suspect); probe.Position != suspect.Position+1 {
+	if probe := lines.Probe(suspect, func(position uint64) bool { return position == suspect.Position }); probe.Position != suspect.Position+1 {
 		t.Errorf("the probe for message %d is %d", suspect.Position, probe.Position)
 	}
 }
