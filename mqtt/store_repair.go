@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/wakeup"
 )
 
@@ -186,7 +187,7 @@ func (r *storeRepair) run() {
 
 // awaitWork waits for the next interval or for a recovery. It returns false if the server has stopped.
 func (r *storeRepair) awaitWork() bool {
-	timer := time.NewTimer(maintainInterval)
+	timer := time.NewTimer(retry.UntilTick(maintainInterval))
 	defer timer.Stop()
 	select {
 	case <-r.server.done:

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/topics"
@@ -22,8 +23,6 @@ const (
 
 // Run enforces the retention limits and seals closed segments, until Options.Done is closed.
 func (hs *Set) Run() {
-	ticker := time.NewTicker(trimInterval)
-	defer ticker.Stop()
 	for _, h := range hs.configured() {
 		h.recount()
 	}
@@ -39,7 +38,7 @@ func (hs *Set) Run() {
 		select {
 		case <-hs.opts.Done:
 			return
-		case <-ticker.C:
+		case <-time.After(retry.UntilTick(trimInterval)):
 		case <-hs.wake:
 		}
 	}

@@ -39,7 +39,7 @@ func (c *CPU) Watch(sample func()) (stop func()) {
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for {
-			pause := 800*time.Millisecond + rand.N(400*time.Millisecond) // a fixed one would follow the period of a CPU limit
+			pause := c.nextPause()
 			due := time.Now().Add(pause)
 			if !retry.Wait(ctx.Done(), pause) {
 				return
@@ -49,6 +49,15 @@ func (c *CPU) Watch(sample func()) (stop func()) {
 		}
 	})
 	return func() { cancel(); watcher.Wait() }
+}
+
+// nextPause returns the time until the next sample. The shared tick costs no wake-up, but can follow the period of a CPU
+// limit, and then never be late. So some samples have a random phase, and all do while any is late.
+func (c *CPU) nextPause() time.Duration {
+	if c.late.Load() == 0 && rand.N(4) > 0 {
+		return retry.UntilTick(time.Second)
+	}
+	return 800*time.Millisecond + rand.N(400*time.Millisecond)
 }
 
 func (c *CPU) record(delay time.Duration) {

@@ -44,3 +44,21 @@ func TestLongPause(t *testing.T) {
 		expect(t, c.PauseAlarms, time.Minute, "")
 	})
 }
+
+// A CPU limit can delay every timer except those on the shared tick.
+func TestCPUShortageBesideTheTick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c CPU
+		for range 200 {
+			<-time.After(c.nextPause())
+			if time.Now().Nanosecond() == 0 {
+				c.record(0)
+			} else {
+				c.record(2 * lateTimer)
+			}
+		}
+		if got := c.Alarms(); len(got) != 1 {
+			t.Errorf("the alarms are %v", got)
+		}
+	})
+}

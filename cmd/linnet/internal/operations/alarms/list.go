@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
@@ -85,8 +86,6 @@ func (l *List) Watch(changed func(active []apitypes.Alarm)) (stop func()) {
 	l.senders = l.startSenders()
 	l.delivering.Unlock()
 	watcher.Go(func() {
-		tick := time.NewTicker(interval)
-		defer tick.Stop()
 		for reported := -1; ; {
 			if active, changes := l.current(); changes != reported {
 				reported = changes
@@ -96,10 +95,8 @@ func (l *List) Watch(changed func(active []apitypes.Alarm)) (stop func()) {
 			l.delivering.Lock()
 			l.senders.wake()
 			l.delivering.Unlock()
-			select {
-			case <-ctx.Done():
+			if !retry.Tick(ctx.Done(), interval) {
 				return
-			case <-tick.C:
 			}
 		}
 	})
