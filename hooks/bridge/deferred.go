@@ -334,8 +334,11 @@ var errBehind = errors.New("it follows earlier messages for its destination")
 // bridge's queue, Reason is their destination's last refusal, and At is zero.
 func (b *Bridge) Deferred(from uint64, f func(*Refused) bool) {
 	var s *session
+	why := errBehind
 	if c := b.currentForwarder(); c != nil {
-		s = c.session.Load()
+		if s = c.session.Load(); c.stalled.Load() { // they all wait for a suspect
+			why = cmp.Or(b.stats.target.Snapshot().Err, why)
+		}
 	}
 	if s == nil {
 		return
@@ -345,7 +348,7 @@ func (b *Bridge) Deferred(from uint64, f func(*Refused) bool) {
 	s.deferrals.mu.Unlock()
 	slices.SortFunc(all, func(x, y waiting.Refusal) int { return cmp.Compare(x.Position, y.Position) })
 	for _, r := range all {
-		if m := s.deferrals.peek(r.Position); m != nil && !f(&Refused{ID: r.Position, Reason: reasonOf(cmp.Or(r.Err, errBehind)), Message: m}) {
+		if m := s.deferrals.peek(r.Position); m != nil && !f(&Refused{ID: r.Position, Reason: reasonOf(cmp.Or(r.Err, why)), Message: m}) {
 			return
 		}
 	}

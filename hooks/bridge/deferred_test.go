@@ -390,6 +390,22 @@ func TestDeferredMessages(t *testing.T) {
 			h.settle()
 			h.expect(0, 3)
 		},
+		"a poison message that is left over has the target's error": func(h *refusalHistory) {
+			h.setBroken(true, "a")
+			h.publish("a", 2, valid)
+			h.publish("a", 1, poison)
+			pass(10 * time.Second)
+			h.setBroken(false, "a")
+			pass(time.Minute)
+			var reasons []string
+			h.bridge.Deferred(0, func(r *bridge.Refused) bool {
+				reasons = append(reasons, r.Reason)
+				return true
+			})
+			if len(reasons) != 1 || !strings.HasPrefix(reasons[0], "error 500") {
+				h.t.Fatalf("the reasons are %q", reasons)
+			}
+		},
 		"many destinations take turns": func(h *refusalHistory) {
 			var all []string
 			for i := range 300 {
