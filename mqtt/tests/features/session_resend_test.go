@@ -68,6 +68,7 @@ func TestResendPassesTheChecksOfAFirstSend(t *testing.T) {
 						t.Errorf("%d in flight, dropped: %+v", info.Inflight, info.Dropped)
 					}
 					rule.Expect(t, map[string]int{want: 1})
+					synctest.Wait() // the counters are read one by one
 					if n := s.Stats().Deliveries.Unaccounted(); n != 0 {
 						t.Errorf("%d deliveries are not accounted for", n)
 					}
