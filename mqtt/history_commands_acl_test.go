@@ -24,7 +24,7 @@ func TestCommandHistoriesWithAnACLMistake(t *testing.T) {
 	for _, seed := range need.Seeds(t, 16, 32, 2000) {
 		synctest.Test(t, func(t *testing.T) { runACLHistory(t, seed, seen) })
 	}
-	if seen["not_authorized"] == 0 {
+	if seen["not_authorized"] == 0 && !need.FewSeeds() {
 		t.Errorf("no command was withheld: %v", seen)
 	}
 }

@@ -49,7 +49,7 @@ func TestCommandHistoriesWithLostWrites(t *testing.T) {
 			for _, seed := range need.Seeds(t, 4, 8, 500) {
 				synctest.Test(t, func(t *testing.T) { runLostWritesHistory(t, seed, event, seen) })
 			}
-			if seen["purged"] == 0 || seen["kept"] == 0 {
+			if (seen["purged"] == 0 || seen["kept"] == 0) && !need.FewSeeds() {
 				t.Errorf("the histories lack purges or kept connections: %v", seen)
 			}
 		})

@@ -37,8 +37,7 @@ import (
 func TestCommandHistories(t *testing.T) {
 	t.Parallel()
 	seen := map[string]int{}
-	seeds := need.Seeds(t, 40, 80, 5000)
-	for _, seed := range seeds {
+	for _, seed := range need.Seeds(t, 40, 80, 5000) {
 		synctest.Test(t, func(t *testing.T) {
 			h := newCommandHistory(t, seed, func(h *commandHistory) { h.hasListener = seed%5 == 0 })
 			for range 30 + h.random.IntN(150) {
@@ -50,7 +49,7 @@ func TestCommandHistories(t *testing.T) {
 	}
 	t.Log(seen)
 	for _, reason := range []string{"", "purged", "purged_sent", "expired", "queue_full", "refused", "session_ended", "no_subscriber"} {
-		if seen[reason] == 0 && len(seeds) >= 40 {
+		if seen[reason] == 0 && !need.FewSeeds() {
 			t.Errorf("no history had an outcome with the reason %q", reason)
 		}
 	}

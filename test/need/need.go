@@ -101,11 +101,13 @@ func FullRun(t testing.TB) {
 	}
 }
 
-// PartialAttribute is the test attribute that [Partial] sets.
+// PartialAttribute is the attribute of a test that has left something out. CI runs it again in full.
 const PartialAttribute = "partial"
 
-// Partial marks a test that leaves something out with -short instead of skipping, so that CI runs it again in full.
+// Partial marks a test that leaves something out with -short instead of skipping.
 func Partial(t testing.TB) {
 	t.Helper()
-	t.Attr(PartialAttribute, "true")
+	if testing.Short() {
+		t.Attr(PartialAttribute, "true")
+	}
 }

@@ -20,22 +20,42 @@ func Size[T any](short, long T) T {
 	return short
 }
 
-// Quick returns quick in "make test", where it marks the test as [Partial], and full otherwise.
+// isRacedRun reports whether the race detector slows the tests tenfold. It finds a race in the first rounds that
+// reach it, so "make test-all" runs the other rounds without it.
+func isRacedRun() bool { return raced && !isLongRun() }
+
+// NoRace skips a test under the race detector. It is for a test of size, memory or a single goroutine, whose
+// concurrent code other tests reach as well.
+func NoRace(t testing.TB) {
+	t.Helper()
+	if isRacedRun() {
+		t.Attr(PartialAttribute, "true")
+		t.Skip("too slow for the race detector")
+	}
+}
+
+// Quick returns quick in "make test" and under the race detector, and full otherwise.
 func Quick[T any](t testing.TB, quick, full T) T {
 	t.Helper()
-	if !testing.Short() {
+	if !testing.Short() && !isRacedRun() {
 		return full
 	}
-	Partial(t)
+	t.Attr(PartialAttribute, "true")
 	return quick
 }
 
 // Seeds returns the seeds of a random search, starting at 0. Their number is quick in "make test", full in
-// "make test-all", and long in "make acceptance". A shortened acceptance run gets a tenth of long, but at least
-// full, starting at LINNET_TEST_SEED.
+// "make test-all", and long in "make acceptance". The race detector gets a quarter of quick. A shortened acceptance
+// run gets a tenth of long, but at least full, starting at LINNET_TEST_SEED.
 func Seeds(t testing.TB, quick, full, long uint64) []uint64 {
 	t.Helper()
-	first, count := uint64(0), Quick(t, quick, Size(full, long))
+	first, count := uint64(0), Size(full, long)
+	if FewSeeds() {
+		quick = (quick + 3) / 4
+	}
+	if quick < full {
+		count = Quick(t, quick, count)
+	}
 	if text := os.Getenv(firstSeedVariable); text != "" && isLongRun() {
 		var err error
 		if first, err = strconv.ParseUint(text, 10, 32); err != nil {
@@ -49,3 +69,6 @@ func Seeds(t testing.TB, quick, full, long uint64) []uint64 {
 	}
 	return seeds
 }
+
+// FewSeeds reports whether [Seeds] returns too few for a search to check that it has reached every kind of event.
+func FewSeeds() bool { return isRacedRun() }

@@ -19,7 +19,7 @@ func TestSeeds(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Setenv("LINNET_LONG", test.long)
 			t.Setenv(firstSeedVariable, test.first)
-			if testing.Short() {
+			if testing.Short() || raced && test.long == "" {
 				test.want = []uint64{0}
 			}
 			if got := Seeds(t, 1, 2, test.longCount); !slices.Equal(got, test.want) {

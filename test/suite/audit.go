@@ -50,8 +50,8 @@ func audit(dir string, out *printer) error {
 	return nil
 }
 
-// gaps describes the tests that failed or did not run. Only the short part may skip a test. Passing there is
-// enough only if nothing was left out, and no other mode applies.
+// gaps describes the tests that failed or did not run in full. Only the short part and need.NoRace may skip a test.
+// Passing in the short part is enough only if nothing was left out, and no other mode applies.
 func gaps(tests []declared, results []result) []string {
 	var found []string
 	var expected []testID
@@ -61,7 +61,7 @@ func gaps(tests []declared, results []result) []string {
 		case r.Outcome == skipped && r.Part == short.name:
 			expected = append(expected, r.testID)
 			continue
-		case r.Outcome == passed && r.Part == short.name:
+		case r.Outcome == passed && r.Part == short.name, r.Outcome == skipped && r.Partial:
 			continue
 		case r.Outcome == skipped:
 			found = append(found, fmt.Sprintf("%s was skipped in part %s: %s", r.testID, r.Part, r.Reason))
@@ -70,10 +70,14 @@ func gaps(tests []declared, results []result) []string {
 		}
 		reported[r.testID] = true
 	}
-	done := completed(results)
+	done := completed(slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.Part != short.name }))
+	reduced := alwaysPartial(results)
 	for _, d := range tests {
 		if !done[d.testID] || !needsOneRun(d) {
 			expected = append(expected, d.testID)
+		}
+		if reduced[d.testID] && reported[d.testID] {
+			found = append(found, fmt.Sprintf("%s left something out in every part: its own file must call need.Seeds, need.Quick or need.NoRace", d.testID))
 		}
 	}
 	for _, id := range expected {
@@ -83,4 +87,19 @@ func gaps(tests []declared, results []result) []string {
 	}
 	slices.Sort(found)
 	return slices.Compact(found)
+}
+
+// alwaysPartial returns the test functions that have left something out in each part that started them.
+func alwaysPartial(results []result) map[testID]bool {
+	partial := map[testRun]bool{}
+	for _, r := range results {
+		run := testRun{r.function(), r.Part}
+		partial[run] = partial[run] || r.Partial || r.Outcome == skipped && r.Part == short.name && r.testID == run.testID
+	}
+	always := map[testID]bool{}
+	for run, isPartial := range partial {
+		soFar, seen := always[run.testID]
+		always[run.testID] = (soFar || !seen) && isPartial
+	}
+	return always
 }

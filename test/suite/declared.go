@@ -28,13 +28,15 @@ type declared struct {
 	testID
 	module string // its module's directory, or "" for the main module
 	noRace bool   // it is not compiled with the race detector
+	sized  bool   // its file has tests that do less under the race detector
 }
 
 // declaredTests returns the tests of all modules under the working directory, except those for "make acceptance"
 // and for other systems. It reads the files itself, since "go list" would hide a test with a misspelled build tag.
 func declaredTests() ([]declared, error) {
 	var all []declared
-	err := fs.WalkDir(os.DirFS("."), ".", func(file string, entry fs.DirEntry, err error) error {
+	root := os.DirFS(".")
+	err := fs.WalkDir(root, ".", func(file string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -47,11 +49,15 @@ func declaredTests() ([]declared, error) {
 		if !plain && !raced && runsElsewhere(file) {
 			return nil
 		}
-		names, err := testNames(file)
+		source, err := fs.ReadFile(root, file)
+		if err != nil {
+			return err
+		}
+		names, err := testNames(file, source)
 		dir := path.Dir(file)
-		module := moduleOf(dir)
+		module, sized := moduleOf(dir), sizing.Match(source)
 		for _, name := range names {
-			all = append(all, declared{testID: testID{dir, name}, module: module, noRace: plain && !raced})
+			all = append(all, declared{testID: testID{dir, name}, module: module, noRace: plain && !raced, sized: sized})
 		}
 		return err
 	})
@@ -65,6 +71,7 @@ var (
 	ignoredDir = regexp.MustCompile(`^([._].*|testdata|node_modules|vendor|bin|linnet-data)$`)
 	testFile   = regexp.MustCompile(`^[^._].*_test\.go$`)
 	testName   = regexp.MustCompile(`^(Test|Fuzz)($|\P{Ll})`)
+	sizing     = regexp.MustCompile(`\bneed\.(NoRace|Quick|Seeds)\(`)
 )
 
 func compiled(file, goos, goarch string, tags ...string) bool {
@@ -95,8 +102,8 @@ func moduleOf(dir string) string {
 }
 
 // testNames returns the functions in a file that "go test" runs.
-func testNames(file string) ([]string, error) {
-	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
+func testNames(file string, source []byte) ([]string, error) {
+	parsed, err := parser.ParseFile(token.NewFileSet(), file, source, parser.ParseComments)
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ type result struct {
 	Part    string
 	Outcome string
 	Seconds float64
-	Partial bool   `json:",omitempty"` // see need.Partial
+	Partial bool   `json:",omitempty"` // see need.PartialAttribute
 	Reason  string `json:",omitempty"` // why it was skipped, or an excerpt of the output of a failure
 }
 

@@ -36,10 +36,11 @@ var full = []part{
 	// The other modules run without the race detector, because some client libraries have races of their own.
 	// -mod=mod updates their go.mod to match ours, and "make tidy" detects an uncommitted update.
 	{name: "browser", module: "dashboard/browser", flags: []string{"-mod=mod"}},
+	// Tests that do not need or cannot use the race detector, which empties pools at random and is ten times slower,
+	// and the full size of those that do less with it.
+	{name: "unraced", selects: func(d declared) bool { return d.noRace || needsNoRaceDetector(d) || d.sized && !startsPrograms(d) }, likeShort: true},
 	// Package mqtt once more, with a store behind every server.
 	{name: "stored", env: []string{"LINNET_TEST_STORE=1"}, flags: []string{"-shuffle=on"}, selects: inCore},
-	// Tests that do not need or cannot use the race detector, which empties pools at random and is ten times slower.
-	{name: "unraced", selects: func(d declared) bool { return d.noRace || needsNoRaceDetector(d) }, likeShort: true},
 	{name: "clients", module: "test/interop/clients", flags: []string{"-mod=mod"}},
 	{name: "examples", module: "examples", flags: []string{"-mod=mod"}},
 	{name: "deploy", module: "deploy/test"},
@@ -49,12 +50,13 @@ var full = []part{
 // inCore reports whether a test is one of package mqtt, in that package or in one of its subjects.
 func inCore(d declared) bool { return d.Dir == "mqtt" || strings.HasPrefix(d.Dir, "mqtt/tests/") }
 
-// withoutRaces are the directories of parsers, generators and benchmark drivers. Either they and their tests start no goroutines, or they are
-// not part of the product.
+// withoutRaces are the directories of parsers, generators, state machines, commands and benchmark drivers. Either they
+// start no goroutines, or they are not part of the product.
 var withoutRaces = []string{
-	"bench/compare", "cmd/linnet/internal/command/commanddocs", "cmd/linnet/internal/command/manpage", "cmd/linnet/internal/imports",
-	"cmd/linnet/internal/base/revisions", "cmd/linnet/internal/config",
-	"dashboard/internal/manual", "internal/emqxsql", "internal/erlang", "packets",
+	"bench", "cmd/linnet/internal/base/revisions", "cmd/linnet/internal/config", "cmd/linnet/internal/imports",
+	"cmd/linnet/internal/command/commanddocs", "cmd/linnet/internal/command/commands", "cmd/linnet/internal/command/manpage",
+	"cmd/linnet/internal/command/setup", "cmd/linnet/internal/command/storecmd", "dashboard/internal/manual",
+	"internal/emqxsql", "internal/erlang", "internal/redisurl", "mqtt/internal/dispatch", "packets",
 }
 
 func needsNoRaceDetector(d declared) bool {

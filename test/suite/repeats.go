@@ -12,7 +12,7 @@ func (id testID) function() testID {
 	return testID{id.Dir, name}
 }
 
-// completed returns the test functions that passed with nothing left out: no subtest was skipped or called need.Partial.
+// completed returns the test functions that passed with nothing left out: no subtest was skipped or partial.
 func completed(results []result) map[testID]bool {
 	done := map[testID]bool{}
 	for _, r := range results {

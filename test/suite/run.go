@@ -195,7 +195,7 @@ func summarize(out *printer, results []result, elapsed time.Duration) {
 		switch {
 		case r.Outcome == failed:
 			out.printf("FAIL %s (%s)\n", strings.TrimSpace(r.String()), r.Part)
-		case r.Outcome == skipped && r.Part != short.name && !reasons[r.Reason]:
+		case r.Outcome == skipped && r.Part != short.name && !r.Partial && !reasons[r.Reason]:
 			reasons[r.Reason] = true
 			out.printf("SKIP %s: %s\n", r.testID, cmp.Or(r.Reason, "no reason given"))
 		}

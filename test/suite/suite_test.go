@@ -31,6 +31,7 @@ func TestDeclaredTests(t *testing.T) {
 		"a/a_test.go": "package a\nfunc TestMain() {}\nfunc TestA() {}\nfunc Testify() {}\nfunc FuzzA() {}\n" +
 			"func Example() {\n// Output: a\n}\nfunc Example_compiledOnly() {}\n",
 		"a/cost_test.go":       "//go:build !race\n\npackage a\nfunc TestCost() {}",
+		"a/d_test.go":          "package a\nfunc TestSearch() { need.Seeds(t, 1, 2, 3) }",
 		"a/long_test.go":       "//go:build acceptance\n\npackage a\nfunc TestLong() {}",
 		"a/typo_test.go":       "//go:build linuks\n\npackage a\nfunc TestTypo() {}",
 		"a/._a_test.go":        "metadata from macOS",
@@ -44,6 +45,7 @@ func TestDeclaredTests(t *testing.T) {
 		{testID: testID{"a", "FuzzA"}},
 		{testID: testID{"a", "Example"}},
 		{testID: testID{"a", "TestCost"}, noRace: true},
+		{testID: testID{"a", "TestSearch"}, sized: true},
 		{testID: testID{"a", "TestTypo"}},
 		{testID: testID{"b/c", "TestC"}, module: "b"},
 	}
@@ -57,6 +59,10 @@ func TestGaps(t *testing.T) {
 	in := func(part, test, outcome string) result {
 		return result{testID: testID{"a", test}, Part: part, Outcome: outcome}
 	}
+	partly := func(r result) result {
+		r.Partial = true
+		return r
+	}
 	for _, tt := range []struct {
 		name    string
 		results []result
@@ -68,6 +74,11 @@ func TestGaps(t *testing.T) {
 		{"skipped by the only part", []result{in("short", "TestA", skipped)}, "a TestA ran in no part of make test-all"},
 		{"subtest never ran", []result{in("short", "TestA/b", skipped), in("raced", "TestA", passed)}, "a TestA/b ran in no part of make test-all"},
 		{"skipped in the full run", []result{in("short", "TestA", passed), in("raced", "TestA", skipped)}, "a TestA was skipped in part raced"},
+		{"reduced, and then full", []result{partly(in("raced", "TestA", passed)), in("unraced", "TestA", passed)}, ""},
+		{"always reduced", []result{partly(in("short", "TestA", passed)), partly(in("raced", "TestA", passed))}, "a TestA left something out in every part"},
+		{"skipped, and then reduced", []result{in("short", "TestA", skipped), in("raced", "TestA", passed), partly(in("raced", "TestA/b", skipped))}, "a TestA left something out in every part"},
+		{"too slow for both", []result{in("short", "TestA", skipped), partly(in("raced", "TestA", skipped))}, "a TestA ran in no part of make test-all"},
+		{"too slow for the race detector", []result{partly(in("raced", "TestA", skipped)), in("unraced", "TestA", passed)}, ""},
 		{"failed once", []result{in("short", "TestA", failed), in("raced", "TestA", passed)}, "a TestA failed in part short"},
 	} {
 		got := strings.Join(gaps([]declared{{testID: testID{"a", "TestA"}}}, tt.results), "\n")
@@ -90,7 +101,7 @@ func TestNoRepeats(t *testing.T) {
 				t.Run("b", TestWhole)
 				t.Run("b (c|d)/e", func(t *testing.T) { if testing.Short() { t.Skip() } })
 			}
-			func TestPartial(t *testing.T) { t.Run("b", func(t *testing.T) { t.Attr("` + need.PartialAttribute + `", "true") }) }`,
+			func TestPartial(t *testing.T) { t.Run("b", func(t *testing.T) { if testing.Short() { t.Attr("` + need.PartialAttribute + `", "true") } }) }`,
 	})
 	tests, err := declaredTests()
 	if err != nil {
@@ -171,7 +182,7 @@ func TestCacheFollowsTheProgram(t *testing.T) {
 				os.Chtimes("../cmd/linnet/main.go", time.Time{}, time.Unix(1e9, 0)) // Go does not cache after a recent change
 			}`,
 	}
-	for _, name := range []string{"program/program.go", "program/source.go", "need/need.go", "need/size.go"} {
+	for _, name := range []string{"program/program.go", "program/source.go", "need/need.go", "need/size.go", "need/norace.go"} {
 		text, err := os.ReadFile("../" + name)
 		if err != nil {
 			t.Fatal(err)

@@ -35,7 +35,9 @@ func TestDeliveriesAreConserved(t *testing.T) {
 			}
 		}
 	})
-	sum.check(t)
+	if !need.FewSeeds() {
+		sum.check(t)
+	}
 }
 
 // deliverySum sees that the histories reach everything the equation has.

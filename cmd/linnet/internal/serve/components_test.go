@@ -266,7 +266,7 @@ func TestCheckAndStartAgree(t *testing.T) {
 		})
 	}
 	t.Logf("%d of %d configurations were refused", refused, len(seeds))
-	if refused == 0 || refused == len(seeds) {
+	if (refused == 0 || refused == len(seeds)) && !need.FewSeeds() {
 		t.Error("the seeds must produce both valid and invalid configurations")
 	}
 }
