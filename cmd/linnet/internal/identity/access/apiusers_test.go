@@ -12,7 +12,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/imports/userfiles"
-	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -29,11 +28,7 @@ type ownersModel struct {
 func (m *ownersModel) regenerate() {
 	m.deployed = "# generated\n"
 	for _, name := range slices.Sorted(maps.Keys(m.file)) {
-		hash, err := passwd.Hash(passwd.PBKDF2SHA512, []byte(m.file[name]))
-		if err != nil {
-			m.t.Fatal(err)
-		}
-		m.deployed += name + ":" + hash + "\n"
+		m.deployed += name + ":" + quickHash(m.file[name]) + "\n"
 	}
 	m.deploy("users", m.deployed)
 	m.now.ReloadPasswords()
@@ -74,6 +69,7 @@ func (m *ownersModel) repeat(name string) error {
 // A password that its owner has removed or replaced never works again, the others always do, and the file is never written.
 func TestLoginsHaveOneOwner(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for seed := range uint64(need.Quick(t, 1, 3)) {
 		b := newConfiguredBroker(t, withListener("access: {password_file: DIR/users}"), "")
 		m := &ownersModel{userBroker: b, now: b.policy, file: map[string]string{"ann": "first"}, ofAPI: map[string]string{}}

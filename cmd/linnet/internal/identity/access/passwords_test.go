@@ -1,6 +1,11 @@
 package access
 
 import (
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha512"
+	"encoding/base64"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -126,13 +131,17 @@ func TestNewUsersLeaveOthersRemembered(t *testing.T) {
 	}
 }
 
+// quickHash hashes a password with a new salt, in the 101 rounds of mosquitto_passwd.
+func quickHash(password string) string {
+	salt := []byte(rand.Text()[:12])
+	sum, _ := pbkdf2.Key(sha512.New, password, salt, 101, sha512.Size) // the lengths are valid
+	return fmt.Sprintf("$7$101$%s$%s", base64.StdEncoding.EncodeToString(salt), base64.StdEncoding.EncodeToString(sum))
+}
+
 // setPassword writes a user into a file, which was changed now by the clock of the test's bubble.
 func setPassword(t *testing.T, path, user, password string) {
 	t.Helper()
-	hash, err := passwd.Hash(passwd.PBKDF2SHA512, []byte(password))
-	if err == nil {
-		_, err = passwd.Set(path, user, hash)
-	}
+	_, err := passwd.Set(path, user, quickHash(password))
 	if now := time.Now(); err == nil {
 		err = os.Chtimes(path, now, now)
 	}
