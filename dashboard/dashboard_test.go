@@ -21,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/apitypes"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 const secret = "correct horse battery staple"
@@ -378,6 +379,7 @@ func TestManual(t *testing.T) {
 
 // The page works below any path of a proxy, and no data becomes markup.
 func TestSources(t *testing.T) {
+	need.NoRace(t)
 	forbidden := map[string]*regexp.Regexp{
 		"an address that is not relative": regexp.MustCompile(`(href|src|from|import|fetch|get|send|listen)[=( ]+["'` + "`" + `](/|https?:)`),
 		"markup from text":                regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|DOMParser|srcdoc|javascript:`),

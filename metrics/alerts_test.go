@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // documentedAlarms returns the names in the manual's lists of alarms.
@@ -31,6 +33,7 @@ func documentedAlarms(t *testing.T) (names []string) {
 
 func TestManualListsEveryAlarm(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	documented, found := documentedAlarms(t), 0
 	literal := regexp.MustCompile(`(?:apitypes\.Alarm\{+\s*Name|\balarm): +"([a-z_0-9]+)"`)
 	err := filepath.WalkDir("../cmd/linnet/internal", func(path string, _ fs.DirEntry, err error) error {

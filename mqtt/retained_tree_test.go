@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sort"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // checkTree fails unless the tree holds its invariants: items in order, nodes
@@ -48,6 +50,7 @@ func checkTree(t *testing.T, tree *topicTree) {
 // TestTopicTreeAgainstMap plays seeded random histories on the tree and on a map.
 func TestTopicTreeAgainstMap(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -129,6 +132,7 @@ func TestTopicOrderKeepsSubtreesTogether(t *testing.T) {
 // Topics as a store has them are almost in the tree's order: it has "a-b" before "a/b".
 func TestTopicTreeInKeyOrder(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	var topics []string
 	for i := range 20_000 {
 		topics = append(topics, fmt.Sprintf("line%c%d/sensor/%d", "-/"[i%2], i%100, i))

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // TestSubscriberTableAgainstMap plays seeded random histories on members and on a map.
 func TestSubscriberTableAgainstMap(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

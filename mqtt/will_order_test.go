@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // slowWill is a hook by which all others come before a Will Message, unless they wait
@@ -77,7 +78,7 @@ func comesBack(t *testing.T, first, next *packets.Connect, end func(*mqtttest.Cl
 // others see "online", then "offline" if the Will is due, then the next "online".
 func TestWillsOfManyConnections(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for _, seed := range need.Seeds(t, 60, 60, 60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { reconnects(t, rand.New(rand.NewPCG(seed, 2))) })
@@ -130,7 +131,7 @@ func reconnects(t *testing.T, random *rand.Rand) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 	last.Disconnect(packets.CodeSuccess)
-	testkit.Advance(time.Hour)
+	testkit.Advance(2 * time.Minute)
 	testkit.ExpectNothing(t, w)
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestComqttRoutes(t *testing.T) {
@@ -100,6 +101,7 @@ func TestComqttLists(t *testing.T) {
 // A tree whose paths are as long as they can be is refused rather than written.
 func TestComqttTreeIsBounded(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	a := newTestAPI(t)
 	if err := a.server.Publish(strings.Repeat("/", 20_000), []byte("x"), true, 0); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/rest/internal/compat"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 type confinedCall struct {
@@ -144,6 +145,7 @@ func streamedText(t *testing.T, a *testAPI, c confinedCall, key func(*http.Reque
 
 func TestConfinedOperations(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for id, op := range operations(newTestAPI(t).handler) {
 		calls := confinedCalls[id]
 		if confinedRoutes[op.Method+" "+op.Path] != (calls != nil) {

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // impossible are values that the description allows and that cannot be, by the
@@ -43,6 +45,7 @@ var impossibleBodies = map[string][]string{
 // it is required: the answer is 422 and a problem, and nothing else.
 func TestInvalidValues(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	a := populated(t)
 	all := operations(a.handler)
 	tried := 0

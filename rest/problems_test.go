@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // However large and wrong a request is, the answer is short and says what was wrong.
@@ -53,6 +55,7 @@ func TestErrorsDoNotEchoBody(t *testing.T) {
 
 // Values are counted before they take memory.
 func TestManyValuesTakeNoMemory(t *testing.T) { // not parallel: it measures what is allocated
+	need.NoRace(t)
 	a := newTestAPI(t)
 	body := `{"messages":[` + strings.Repeat(`{"topic":"a"},`, 1_000_000) + `{}]}`
 	var before, after runtime.MemStats

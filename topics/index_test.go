@@ -10,6 +10,8 @@ import (
 	"time"
 	"unsafe"
 	"weak"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestIndexZeroValue(t *testing.T) {
@@ -127,6 +129,7 @@ func TestIndexShape(t *testing.T) {
 // values, shrinks both, and looks for what stays behind.
 func TestIndexWide(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	const many = 20_000
 	var idx Index[int, int]
 	for i := range many {

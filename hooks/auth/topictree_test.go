@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -41,6 +42,7 @@ func randomRequest(t *testing.T, r *rand.Rand) *auth.Request {
 // asked one by one.
 func TestManyRulesAnswerAsFewDo(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		lines := make([]string, 400)
@@ -56,6 +58,7 @@ func TestManyRulesAnswerAsFewDo(t *testing.T) {
 // The same for an acl_file of Mosquitto's, whose lines stand in the order in which it asks them.
 func TestManyTopicsOfMosquittoAnswerAsFewDo(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var lines []string

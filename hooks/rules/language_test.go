@@ -10,6 +10,7 @@ import (
 	"github.com/expr-lang/expr"
 
 	"github.com/linnetmq/linnet/hooks/rules"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Rules work expressions out themselves, and must come to what the language's own machine does.
@@ -159,6 +160,7 @@ var greedy = []string{
 var numbers = "[" + strings.Repeat("7,3,", 2500) + "1]"
 
 func TestStepsAreBounded(t *testing.T) { // not parallel: it counts what is allocated
+	need.NoRace(t)
 	for _, text := range greedy {
 		r := mustRule(t, rules.Options{Value: text})
 		var before, after runtime.MemStats

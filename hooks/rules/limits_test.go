@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // outcome applies a rule to a message of a client, and returns its payloads or its error.
@@ -256,6 +257,7 @@ func TestStateCountsAgainstTheMemoryBudget(t *testing.T) {
 }
 
 func TestOneMessageTakesBoundedMemory(t *testing.T) { // not parallel: it counts what is allocated
+	need.NoRace(t)
 	fill := func(before, each, after string) string {
 		return before + strings.Repeat(each, (16<<20)/len(each)) + after
 	}

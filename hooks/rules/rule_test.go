@@ -9,6 +9,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 const device = `{"temp":21.5,"count":7,"unit":"°C","state":{"mode":"au\"to","on":true,"none":null},` +
@@ -290,6 +291,7 @@ func TestExplain(t *testing.T) {
 // What is remembered is bounded by default.
 func TestMemoryIsBounded(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	r := mustRule(t, rules.Options{When: "changed(payload)"})
 	if _, err := r.Apply(message(strings.Repeat("x", 2000), "1")); err == nil {
 		t.Error("a long topic is remembered")

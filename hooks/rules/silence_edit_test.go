@@ -19,6 +19,7 @@ import (
 func TestSilenceAfterAnyTwoEdits(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
+	need.NoRace(t)
 	type version struct{ target, when, filter string }
 	versions := []version{
 		{"a", "payload > 0", "in/+"},

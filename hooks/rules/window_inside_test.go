@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // windowed is a rule with a window, a clock that the test sets, and what it has told.
@@ -62,6 +63,7 @@ var midnight = time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 // on a boundary or far ahead, and the rule restarts in between.
 func TestWindowModel(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	const value = "[window.start.Unix(), window.end.Unix(), window.count, window.sum(payload), window.min(payload), window.max(payload), " +
 		"window.first(payload), window.last(payload), window.average(payload)]"
 	for seed := range uint64(40) {

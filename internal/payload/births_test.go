@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/payload"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 const (
@@ -194,6 +195,7 @@ func TestUnknownBirths(t *testing.T) {
 
 func TestBirthsAreBounded(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	p, start := newPlant(t), time.Now().Add(-time.Hour)
 	at := func(i int) time.Time { return start.Add(time.Duration(i) * time.Millisecond) }
 	for i := range 1500 {

@@ -17,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -71,7 +72,7 @@ func (*moodyDecider) Wildcards() bool { return true }
 // has each message that was acknowledged and that it may have, and no other.
 func TestNothingAcknowledgedIsLost(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for _, seed := range need.Seeds(t, 6, 6, 6) {
 		for _, kind := range []string{"database", "service asked about topics"} {
 			t.Run(fmt.Sprint(kind, " ", seed), func(t *testing.T) {
 				t.Parallel()

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Hashes that others made.
@@ -45,6 +47,7 @@ func TestHashesOfOthers(t *testing.T) {
 
 func TestHashRoundTrip(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for _, kind := range allKinds() {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Messages of all sizes cross in both directions, whether or not the remote broker accepts compression.
@@ -33,7 +34,7 @@ func TestCompression(t *testing.T) {
 			for i, urls := range [][2]string{{siteURL, centerURL}, {centerURL, siteURL}} {
 				topic := fmt.Sprint("t/", i)
 				from, got := bridgetest.Connect(t, urls[0], client.Options{}), listen(t, urls[1], topic)
-				for _, size := range []int{1, 1000, 2 << 20} {
+				for _, size := range []int{1, 1000, need.Quick(t, 200_000, 2<<20)} {
 					pk := &packets.Publish{Topic: topic, QoS: 1}
 					for len(pk.Payload) < size {
 						pk.Payload = fmt.Append(pk.Payload, "reading ", len(pk.Payload))

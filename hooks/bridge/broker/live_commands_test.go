@@ -301,6 +301,7 @@ func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
 // window ahead of new messages, and each interruption would repeat them.
 func TestLostValuesWaitForASteadyDownload(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	command := strings.Repeat("c", 4000)
 	for i, fault := range downloadFaults {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/bridge/broker"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func alarmsFirst(high bool, qos byte) []broker.Topic {
@@ -58,7 +59,7 @@ func TestAlarmOvertakesBacklog(t *testing.T) {
 // values agree. A change of the priority lets a topic's new messages overtake its old ones, but loses none.
 func TestPriorityHistories(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
+	for _, seed := range need.Seeds(t, 30, 30, 30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { runPriorityHistory(t, seed) })

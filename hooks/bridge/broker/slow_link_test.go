@@ -15,6 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge/broker"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // shapedLink carries bytes at a limited rate, in fake time.
@@ -110,6 +111,7 @@ func (l *shapedLink) carry(from, to net.Conn, count *atomic.Int64) {
 // A message of any size crosses a link that carries bytes, and so does the one behind it.
 func TestLargeMessageCrossesSlowLink(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	const size, rate = 2_000_000, 8000
 	for _, tt := range []struct {
 		direction   string

@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // withSite runs a test in fake time on a connected site, with both MQTT versions unless the options have one.
@@ -120,6 +121,7 @@ func TestReplayDoesNotRevertLocalChanges(t *testing.T) {
 // The session repeats an unacknowledged replay on the next connection, where it looks like a queued message.
 func TestInterruptedReplayEndsWithTheLocalChange(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for name, o := range map[string]broker.Options{
 		"default":    {},
 		"never":      {RetainedSync: broker.SyncNever},

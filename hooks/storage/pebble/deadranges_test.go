@@ -10,11 +10,13 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Nothing is written after the deletion, so Pebble has no reason of its own to compact.
 func TestDeletedRangeOfNotesFreesItsSpace(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	t.Run("with free space", func(t *testing.T) { testDeletedRange(t, true) })
 	t.Run("after a compaction ran out of space", func(t *testing.T) { testDeletedRange(t, false) })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
 	"github.com/linnetmq/linnet/internal/syserr"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // breaker fails one write operation, the nth after it was armed, and if it stays
@@ -47,6 +48,7 @@ func (b *breaker) MaybeError(op errorfs.Op) error {
 // in the end and looks for what was acknowledged.
 func TestEveryFailure(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	broke := 0
 	for n := int64(1); n < 6000; n += 1 + n/10 + rng.Int64N(1+n/20) {

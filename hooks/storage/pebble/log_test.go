@@ -17,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
 	"github.com/linnetmq/linnet/internal/syserr"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // logSize returns the size of all logs in dir.
@@ -140,6 +141,7 @@ func written(data []byte) int { return len(bytes.TrimRight(data, "\x00")) }
 // where many records were written at once.
 func TestDamageInLogsOfManyWrites(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	const burst = 100
 	left, _ := writeBursts(t, 20, burst)
 	log := newest(t, left, ".log")
@@ -178,6 +180,7 @@ func TestDamageInLogsOfManyWrites(t *testing.T) {
 // is no damage.
 func TestInterruptedWritesAreNoDamage(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for _, tt := range []struct{ rounds, burst int }{{1, 1}, {5, 1}, {3, 10}, {1, 30}} {
 		for _, pages := range []int{1, 5, 9, 20} {
 			synced, crashed := writeBursts(t, tt.rounds, tt.burst)

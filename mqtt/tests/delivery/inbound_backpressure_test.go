@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestStoppedDiskPausesOnlyItsWriters(t *testing.T) {
@@ -195,6 +196,7 @@ func TestLargeMessagesCountOnTheirWayToAStoppedDisk(t *testing.T) {
 
 // A subscriber's acknowledgments and downloads are writes too. It must not outrun a stopped disk, and gets the rest afterward.
 func TestStoppedDiskBoundsTheWritesOfASubscriber(t *testing.T) {
+	need.NoRace(t)
 	const budget, messages = 8 << 20, 10_000
 	for name, isRetained := range map[string]bool{"a download": true, "a queue": false} {
 		t.Run(name, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Where several publishers send to the same many receivers at the same time,
@@ -21,7 +22,8 @@ func TestManyToMany(t *testing.T) {
 	for _, qos := range []byte{0, 1} {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
 			t.Parallel()
-			const publishers, receivers, messages = 6, 40, 300
+			const publishers, receivers = 6, 40
+			messages := need.Quick(t, 60, 300)
 			_, address := serveTCP(t, &mqtt.Options{SysTopicResendInterval: -1})
 			clients := make([]*mqtttest.Client, receivers)
 			for i := range clients {

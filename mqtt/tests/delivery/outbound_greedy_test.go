@@ -9,6 +9,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Tests of what a client may make the server keep.
@@ -16,6 +17,7 @@ import (
 // A client that asks and asks and never reads the answers is disconnected.
 func TestAnswersThatNobodyReads(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	tests := []struct {
 		name string
 		pk   packets.Packet

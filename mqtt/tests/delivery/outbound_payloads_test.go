@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // largePayload has a number and bytes that follow from it, some of it small.
@@ -33,7 +34,8 @@ func largePayload(from byte, number int) []byte {
 // again at once, receivers read slowly, and several publishers have the same ones.
 func TestLargePayloadsArriveUnaltered(t *testing.T) {
 	t.Parallel()
-	const publishers, receivers, messages = 3, 4, 100
+	const publishers, receivers = 3, 4
+	messages := need.Quick(t, 30, 100)
 	for _, qos := range []byte{0, 1} {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
 			t.Parallel()
@@ -84,7 +86,7 @@ func TestLargePayloadsArriveUnaltered(t *testing.T) {
 				}
 			}
 			sending.Wait()
-			if read.Load() != publishers*messages {
+			if read.Load() != int64(publishers*messages) {
 				t.Errorf("the hook was told of %d messages", read.Load())
 			}
 		})

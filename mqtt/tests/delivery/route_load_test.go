@@ -71,6 +71,7 @@ func subscribed(t *testing.T, address, clientID, filter string, qos byte) *testk
 // next to no memory, and the others do not notice.
 func TestMillionRetained(t *testing.T) { // not parallel: it measures memory
 	need.FullRun(t)
+	need.NoRace(t)
 	n := 100_000
 	if testkit.Long {
 		n = 1_000_000

@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestDefaultBudgetIsAQuarterOfTheMemory(t *testing.T) { // not parallel: it sets Go's memory limit
@@ -102,6 +103,7 @@ func TestLargestBacklogEndsFirst(t *testing.T) {
 // The subscribers do not read until the whole firmware has been published.
 func TestBroadcastCountsOnceAgainstTheBudget(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const budget, size, parts = 8 << 20, 512 << 10, 6
 		s := mqtttest.NewServerWith(t, &mqtt.Options{AvailableMemory: 4 * budget, SysTopicResendInterval: -1})

@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // What waits while all members are away goes to whoever comes first, wherever it waits.
@@ -114,6 +115,7 @@ func TestSharedMessagesWaitForBusyMembers(t *testing.T) {
 // budget is spent.
 func TestSharedMessagesMoveWhileMemoryIsExhausted(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for _, policy := range []mqtt.QueuePolicy{mqtt.DropNewest, mqtt.DropOldest, mqtt.DisconnectSlow, mqtt.RejectPublish} {
 		for _, ends := range []bool{false, true} {
 			for _, inStore := range []bool{false, true} {

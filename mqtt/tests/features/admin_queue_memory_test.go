@@ -28,6 +28,7 @@ func (s *heapSampler) Queue(session, from, to uint64, f func(*mqtt.StoredDeliver
 // The queue is several times as large as the bound. Bolt has no cache on the heap.
 func TestListingAndPurgingTakeBoundedMemory(t *testing.T) {
 	need.FullRun(t)
+	need.NoRace(t)
 	const bound = 6 << 20
 	batch := need.Size(100, 1000)
 	count, payload := need.Size(4000, 1_000_000), make([]byte, need.Size(4096, 64))

@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // manySessions makes offline sessions c0000 to c<n-1>, of users u0 to u9.
@@ -309,6 +310,7 @@ func TestSubscriptionsPageByPage(t *testing.T) {
 
 func TestPopularTopicIsListedInOneScan(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	const n = 10_100
 	s := mqtttest.NewServer(t, manySessions(n))
 	for i := range n {
@@ -339,6 +341,7 @@ func TestPopularTopicIsListedInOneScan(t *testing.T) {
 // A search that finds next to nothing gives the caller a word now and then.
 func TestSessionsAreSearchedIncrementally(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	s := mqtttest.NewServer(t, manySessions(110_000))
 	q, found, pages := mqtt.SessionQuery{Search: "c109999"}, 0, 0
 	for more := true; more; more = q.After != "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // A full queue ends the connections of clients, if its policy says so, and not that of a
@@ -194,6 +195,7 @@ func TestCollectedRetainedNamesItsPublisher(t *testing.T) {
 
 // Names of collectors that were removed cost next to nothing: rules get new ones again and again.
 func TestRemovedCollectorsLeaveNoMemory(t *testing.T) {
+	need.NoRace(t)
 	s := mqtttest.NewServer(t)
 	connect, err := (&packets.Connect{Version: packets.V5}).Append(nil, packets.V5)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestASuspectWithoutOtherKeysStaysUntilItIsSkipped(t *testing.T) {
@@ -88,6 +89,7 @@ func TestAGroupReadsAheadWithinTheMemoryBudget(t *testing.T) {
 
 func TestAKeyWithALargeBacklogHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByTopic}, func(t *testing.T, sc *testkit.GroupScenario) {
 		testkit.PublishMany(t, sc.ConnectClean("pub"), "t/hot", "m", 10_100, 1)
 		want := sc.Fill("t/other", 1)

@@ -21,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // The promise of a bridge, rule, consumer group or history whose size nobody has limited:
@@ -30,7 +31,7 @@ import (
 //   - Neither a flood at QoS 0 nor one of a tenant makes it refuse the others, even if the space then shrinks.
 func TestDeclaredQueueHistories(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(16) {
+	for _, seed := range need.Seeds(t, 16, 16, 16) {
 		kind := []string{"bridge", "rule", "group", "history"}[seed%4]
 		t.Run(fmt.Sprint(kind, seed), func(t *testing.T) {
 			t.Parallel()

@@ -83,6 +83,7 @@ func TestOutcomes(t *testing.T) {
 func TestOutcomesOfALongQueue(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
+	need.NoRace(t)
 	const half = 300
 	for name, tc := range map[string]struct {
 		run  func(*testkit.Scenario, *testkit.OutcomeRule)

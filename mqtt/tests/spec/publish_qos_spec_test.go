@@ -10,6 +10,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // [MQTT-4.3.1-1]
@@ -58,6 +59,7 @@ func TestFirstSending(t *testing.T) {
 // An identifier in use is passed over when the numbers come round again.
 func TestIdentifiersInUseAreSkipped(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueueMessages: 100_000}})
 	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	c.Subscribe("t", 2)

@@ -9,12 +9,14 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // One wildcard subscription gets every one of 30,000 retained messages, or
 // what replaced it in the meantime, however small its window.
 func TestManyRetainedMessages(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	const n = 30_000
 	s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
 		MaximumInflight: 20, MaximumClientWritesPending: 256 << 10, MaximumQueueMessages: n,

@@ -9,11 +9,13 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // What many durable sessions wait for is in memory once, whoever of them is connected and
 // does not read, and the most of it only in the store.
 func TestMemoryOfQueuesThatAreNotRead(t *testing.T) { // not parallel: it measures the heap
+	need.NoRace(t)
 	const (
 		receivers = 40
 		messages  = 100

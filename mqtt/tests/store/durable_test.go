@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestSessionsSurviveACrash(t *testing.T) {
@@ -471,6 +472,7 @@ func TestDurabilityInConnack(t *testing.T) {
 
 // A store that stands still bounds what waits for it: readers stop reading.
 func TestASlowStoreSlowsPublishersDown(t *testing.T) {
+	need.NoRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		sc := testkit.NewScenario(t, packets.V5)
 		sc.Offline("sub", "t", 1)

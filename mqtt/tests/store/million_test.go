@@ -90,6 +90,7 @@ func expectHeapGrowth(t *testing.T, when string, base, limit int64) {
 // The durable session gets them all. The clean one gets the download, and what its queue can hold.
 func TestMillionQueuedBehindADownload(t *testing.T) {
 	need.FullRun(t)
+	need.NoRace(t)
 	const cleanQueue = 1000
 	n, limit := need.Size(50_000, 1_000_000), need.Size[int64](12<<20, 48<<20)
 	store := openStore(t, t.TempDir())
@@ -136,6 +137,7 @@ func TestMillionQueuedBehindADownload(t *testing.T) {
 // Commands wait for offline devices, each with its own expiry. A few more expire soon, before and after a restart.
 func TestMillionWaitingCommands(t *testing.T) {
 	need.FullRun(t)
+	need.NoRace(t)
 	const perDevice, soon = 100, 2
 	n, dir := need.Size(20_000, 1_000_000), t.TempDir()
 	devices, limit := n/perDevice, 4<<20+150*int64(n)

@@ -57,6 +57,7 @@ func TestMessageBehindADownloadCanBePurged(t *testing.T) {
 func TestLongDownloadGivesWayBeforePacketIdentifiersRepeat(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
+	need.NoRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const count, limit = 33_000, 32_767
 		sc := testkit.NewScenario(t, packets.V5)

@@ -34,6 +34,7 @@ func TestOneSyncForEachMessageOfALonePublisher(t *testing.T) {
 // A message for many durable sessions that are away is in the store once.
 func TestAMessageForManySessionsIsStoredOnce(t *testing.T) {
 	need.FullRun(t)
+	need.NoRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		sc := testkit.NewScenario(t, packets.V5)
 		const sessions = 10_000

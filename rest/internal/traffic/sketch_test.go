@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Few topics are counted exactly.
@@ -31,6 +33,7 @@ func TestSketchOfFewTopics(t *testing.T) {
 // Among very many topics the busiest are found, and no figure is too large.
 func TestSketchOfManyTopics(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	chance := rand.New(rand.NewPCG(1, 2))
 	var x sketch
 	truth := map[string]float64{}

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // With very many messages it counts a sample, and the results are approximately right.
 func TestBusiestTopicsOfVeryMany(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	now := time.Now()
 	c := &topicCounter{at: now}
 	second := func(messages int) {

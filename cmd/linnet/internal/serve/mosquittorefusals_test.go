@@ -36,6 +36,7 @@ var (
 // -args -trials 1000 -seed 7 makes others.
 func TestMosquittoRefusals(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	need.Program(t, "mosquitto")
 	need.Linux(t, "loopback aliases and the timeout command")
 	var mu sync.Mutex

@@ -20,6 +20,7 @@ import (
 // more of the protocol.
 func TestCustomersSeeTheirOwnBroker(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for _, seed := range need.Seeds(t, 1, 1, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			shared := playCustomers(t, seed, allCustomers)

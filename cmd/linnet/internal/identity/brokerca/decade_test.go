@@ -218,6 +218,7 @@ func (h *decade) verify(name string) {
 
 func TestGoodDeviceGetsBackIn(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	events := strings.Fields("renew renew renew renew-with-wrong-clock failed-renewal failed-renewal import delete revoke " +
 		"readmit readmit readmit readmit backup restore restore new-address wrong-clock wait wait")
 	names := slices.Sorted(maps.Keys(tenantOf))

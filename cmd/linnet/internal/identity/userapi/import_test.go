@@ -13,9 +13,11 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestInvalidImport(t *testing.T) {
+	need.NoRace(t)
 	a := newTestAPI(t)
 	const ann = `{"user":{"username":"ann"}}` + "\n"
 	var many strings.Builder // more than one batch

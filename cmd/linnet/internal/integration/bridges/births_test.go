@@ -24,6 +24,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // protobuf encodes pairs of a field number and an int or a string.
@@ -167,7 +168,7 @@ func (p *plantModel) finish() {
 
 // Whoever reads a data message, and whenever, gets the names and signs of the birth that preceded it.
 func TestSparkplugModel(t *testing.T) {
-	for seed := range uint64(6) {
+	for _, seed := range need.Seeds(t, 6, 6, 6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			r := rand.New(rand.NewPCG(seed, 0))

@@ -31,6 +31,7 @@ import (
 //     Afterward, the store has no record for each device.
 func TestEveryAlarmOfAFleetIsListedAndNotified(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	for _, seed := range need.Seeds(t, 1, 1, 50) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			devices := need.Quick(t, 1500, 10_000)

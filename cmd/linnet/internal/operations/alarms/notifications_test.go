@@ -19,6 +19,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // night is a broker that has trouble, and somebody who is asleep.
@@ -146,6 +147,7 @@ func TestNotificationRate(t *testing.T) {
 // Whatever its period, an alarm that flaps all day uses little more than half of the smallest daily quota in the guide.
 func TestFlappingAlarmDoesNotFlood(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	const most = 144
 	for name, pauses := range map[string][]time.Duration{
 		"fast":  {interval},

@@ -15,6 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // fickleServer always refuses alarms whose name starts with "spam", and everything while it has a failure.
@@ -62,7 +63,7 @@ func (s *fickleServer) change(fn func()) {
 // Whatever a server has refused, its owner learns of every active alarm that it can accept, soon after its repair.
 func TestActiveAlarmsSurviveRefusals(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
+	for _, seed := range need.Seeds(t, 30, 30, 30) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			s := &fickleServer{problems: map[string]bool{}, told: map[string]bool{}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // releasedState has the format of 0.7.0: an active alarm, a past one, a mute, and a notification that the rate limit has held back.
@@ -47,6 +48,7 @@ func TestStateOfAnEarlierRelease(t *testing.T) {
 // Topics that never repeat, and a receiver that never works, use bounded memory.
 func TestClearedAlarmsAndQueuesAreBounded(t *testing.T) {
 	t.Parallel()
+	need.NoRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const perPoll = maxEnded / 4
 		next := 0

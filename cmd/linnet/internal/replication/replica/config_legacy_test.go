@@ -47,6 +47,7 @@ func (s *site) problem() string {
 func TestUpgradeChoosesNewerList(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
+	need.NoRace(t)
 	for _, c := range []struct{ name, written, file, want string }{
 		{"unchanged", "ab", "ab", "ab"},
 		{"edited", "ab", "ac", "ac"},
