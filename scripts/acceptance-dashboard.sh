@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests the dashboard under load, and its bridge forms against RabbitMQ, Apache Kafka and Apache RocketMQ. Maven downloads
-# the last two (138 MB). Needs Java 17 and Maven. Arguments are passed to "go test".
+# the last two (138 MB). Needs Java 25 and Maven. Arguments are passed to "go test".
 set -euo pipefail
 cd "$(dirname "$0")/.."
 classes=$(mktemp -d)

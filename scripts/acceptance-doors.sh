@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests QUIC, CoAP and Sparkplug with third-party clients from PyPI. Needs Python 3.11 with venv.
+# Tests QUIC, CoAP and Sparkplug with third-party clients from PyPI. Needs Python 3.15 with venv.
 # Takes about a minute.
 set -euo pipefail
 cd "$(dirname "$0")/.."

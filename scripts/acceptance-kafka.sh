@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the Kafka bridge against Apache Kafka, which Maven downloads (43 MB). Needs Java 17 and
+# Tests the Kafka bridge against Apache Kafka, which Maven downloads (43 MB). Needs Java 25 and
 # Maven. Takes a few minutes. Arguments are passed to "go test".
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests single sign-on against Keycloak, which Maven downloads (about 160 MB). Needs Java 17, Maven,
+# Tests single sign-on against Keycloak, which Maven downloads (about 160 MB). Needs Java 25, Maven,
 # Chromium and nginx. Takes a few minutes. Arguments are passed to "go test".
 set -euo pipefail
 cd "$(dirname "$0")/.."

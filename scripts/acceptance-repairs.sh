@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the table of repairs against real servers. Needs root, JDK 17 and Maven, which downloads Kafka and
+# Runs the table of repairs against real servers. Needs root, Java 25 and Maven, which downloads Kafka and
 # RocketMQ (138 MB). Takes about ten minutes. Arguments are passed to "go test".
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the RocketMQ bridge against Apache RocketMQ, which Maven downloads (95 MB). Needs Java 17
+# Tests the RocketMQ bridge against Apache RocketMQ, which Maven downloads (95 MB). Needs Java 25
 # and Maven. Takes a few minutes. Arguments are passed to "go test".
 set -euo pipefail
 cd "$(dirname "$0")/.."
