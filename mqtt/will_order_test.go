@@ -131,7 +131,7 @@ func reconnects(t *testing.T, random *rand.Rand) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 	last.Disconnect(packets.CodeSuccess)
-	testkit.Advance(2 * time.Minute)
+	testkit.Advance(time.Hour)
 	testkit.ExpectNothing(t, w)
 }
 

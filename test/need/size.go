@@ -20,12 +20,11 @@ func Size[T any](short, long T) T {
 	return short
 }
 
-// isRacedRun reports whether the race detector slows the tests tenfold. It finds a race in the first rounds that
-// reach it, so "make test-all" runs the other rounds without it.
+// isRacedRun reports whether tests do less because the race detector is on. "make test-all" also runs them in full without it.
 func isRacedRun() bool { return raced && !isLongRun() }
 
-// NoRace skips a test under the race detector. It is for a test of size, memory or a single goroutine, whose
-// concurrent code other tests reach as well.
+// NoRace skips a test under the race detector. It is for a test that takes much CPU time, and whose
+// concurrent code, if any, smaller tests reach as well.
 func NoRace(t testing.TB) {
 	t.Helper()
 	if isRacedRun() {
@@ -50,7 +49,7 @@ func Quick[T any](t testing.TB, quick, full T) T {
 func Seeds(t testing.TB, quick, full, long uint64) []uint64 {
 	t.Helper()
 	first, count := uint64(0), Size(full, long)
-	if FewSeeds() {
+	if isRacedRun() {
 		quick = (quick + 3) / 4
 	}
 	if quick < full {

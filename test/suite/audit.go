@@ -55,13 +55,16 @@ func audit(dir string, out *printer) error {
 func gaps(tests []declared, results []result) []string {
 	var found []string
 	var expected []testID
-	reported := map[testID]bool{}
+	reported, tooSlow := map[testID]bool{}, map[testID]bool{}
 	for _, r := range results {
 		switch {
 		case r.Outcome == skipped && r.Part == short.name:
 			expected = append(expected, r.testID)
 			continue
-		case r.Outcome == passed && r.Part == short.name, r.Outcome == skipped && r.Partial:
+		case r.Outcome == passed && r.Part == short.name:
+			continue
+		case r.Outcome == skipped && r.Partial:
+			tooSlow[r.testID] = true
 			continue
 		case r.Outcome == skipped:
 			found = append(found, fmt.Sprintf("%s was skipped in part %s: %s", r.testID, r.Part, r.Reason))
@@ -73,7 +76,7 @@ func gaps(tests []declared, results []result) []string {
 	done := completed(slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.Part != short.name }))
 	reduced := alwaysPartial(results)
 	for _, d := range tests {
-		if !done[d.testID] || !needsOneRun(d) {
+		if !done[d.testID] || !needsOneRun(d) && !tooSlow[d.testID] {
 			expected = append(expected, d.testID)
 		}
 		if reduced[d.testID] && reported[d.testID] {

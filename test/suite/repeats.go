@@ -63,7 +63,8 @@ func runPattern(tests []testID, results []result) string {
 	return strings.Join(patterns, "|")
 }
 
-// needsOneRun reports whether "make test-all" would run a test in the same mode as "make test".
+// needsOneRun reports whether "make test-all" would run a test only in the same mode as "make test".
 func needsOneRun(d declared) bool {
+	d.sized = false // that adds a run without the race detector, and does not replace the one with it
 	return slices.ContainsFunc(full, func(p part) bool { return p.likeShort && p.includes(d) })
 }

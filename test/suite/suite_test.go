@@ -79,9 +79,10 @@ func TestGaps(t *testing.T) {
 		{"skipped, and then reduced", []result{in("short", "TestA", skipped), in("raced", "TestA", passed), partly(in("raced", "TestA/b", skipped))}, "a TestA left something out in every part"},
 		{"too slow for both", []result{in("short", "TestA", skipped), partly(in("raced", "TestA", skipped))}, "a TestA ran in no part of make test-all"},
 		{"too slow for the race detector", []result{partly(in("raced", "TestA", skipped)), in("unraced", "TestA", passed)}, ""},
+		{"short, and too slow for the race detector", []result{in("short", "TestA", passed), partly(in("raced", "TestA", skipped))}, ""},
 		{"failed once", []result{in("short", "TestA", failed), in("raced", "TestA", passed)}, "a TestA failed in part short"},
 	} {
-		got := strings.Join(gaps([]declared{{testID: testID{"a", "TestA"}}}, tt.results), "\n")
+		got := strings.Join(gaps([]declared{{testID: testID{"a", "TestA"}, sized: true}}, tt.results), "\n")
 		if problem, _, _ := strings.Cut(got, ":"); problem != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}

@@ -28,7 +28,7 @@ type ownersModel struct {
 func (m *ownersModel) regenerate() {
 	m.deployed = "# generated\n"
 	for _, name := range slices.Sorted(maps.Keys(m.file)) {
-		m.deployed += name + ":" + quickHash(m.file[name]) + "\n"
+		m.deployed += name + ":" + quickHash(m.t, m.file[name]) + "\n"
 	}
 	m.deploy("users", m.deployed)
 	m.now.ReloadPasswords()

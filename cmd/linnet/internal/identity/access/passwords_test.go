@@ -1,10 +1,8 @@
 package access
 
 import (
-	"crypto/pbkdf2"
 	"crypto/rand"
-	"crypto/sha512"
-	"encoding/base64"
+	"crypto/sha256"
 	"fmt"
 	"log/slog"
 	"os"
@@ -131,17 +129,21 @@ func TestNewUsersLeaveOthersRemembered(t *testing.T) {
 	}
 }
 
-// quickHash hashes a password with a new salt, in the 101 rounds of mosquitto_passwd.
-func quickHash(password string) string {
-	salt := []byte(rand.Text()[:12])
-	sum, _ := pbkdf2.Key(sha512.New, password, salt, 101, sha512.Size) // the lengths are valid
-	return fmt.Sprintf("$7$101$%s$%s", base64.StdEncoding.EncodeToString(salt), base64.StdEncoding.EncodeToString(sum))
+// quickHash returns a fast hash of a password, with a new salt.
+func quickHash(t *testing.T, password string) string {
+	t.Helper()
+	salt := rand.Text()
+	hash, err := (&passwd.Format{Hash: "sha256"}).Line(fmt.Sprintf("%x", sha256.Sum256([]byte(salt+password))), salt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return hash
 }
 
 // setPassword writes a user into a file, which was changed now by the clock of the test's bubble.
 func setPassword(t *testing.T, path, user, password string) {
 	t.Helper()
-	_, err := passwd.Set(path, user, quickHash(password))
+	_, err := passwd.Set(path, user, quickHash(t, password))
 	if now := time.Now(); err == nil {
 		err = os.Chtimes(path, now, now)
 	}

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/listeners"
@@ -79,19 +77,11 @@ func (h *tenure) restartWith(disk bridgetest.Disk) {
 	h.start()
 }
 
-// hash returns a fast hash of joe's password, with a new salt.
-func (h *tenure) hash() string {
-	salt := fmt.Sprint(rand.Uint64())
-	hash, err := (&passwd.Format{Hash: "sha256"}).Line(fmt.Sprintf("%x", sha256.Sum256([]byte(salt+h.password))), salt)
-	h.check(err)
-	return hash
-}
-
 // deploy generates the password file.
 func (h *tenure) deploy(withJoe bool) {
 	text := fmt.Sprintf("# %d\nfay:%s\n", rand.Uint64(), fileHash)
 	if withJoe {
-		text += "joe:" + h.hash() + "\n"
+		text += "joe:" + quickHash(h.t, h.password) + "\n"
 	}
 	h.check(os.WriteFile(filepath.Join(h.dir, "users"), []byte(text), 0o600))
 	h.ReloadPasswords()
@@ -103,7 +93,7 @@ func (h *tenure) setPassword() {
 	if h.backend == "file" {
 		h.deploy(true)
 	} else {
-		h.put(&userdb.User{Name: "joe", PasswordHash: h.hash()})
+		h.put(&userdb.User{Name: "joe", PasswordHash: quickHash(h.t, h.password)})
 	}
 }
 
