@@ -29,8 +29,10 @@ async def start():
 
 async def submit(hass, password):
     flows = hass.config_entries.flow
-    form = await flows.async_init("mqtt", context={"source": config_entries.SOURCE_USER})
+    menu = await flows.async_init("mqtt", context={"source": config_entries.SOURCE_USER})
+    form = await flows.async_configure(menu["flow_id"], {"next_step_id": "broker"})
     answers = {"broker": "127.0.0.1", "port": 1883, "username": "homeassistant", "password": password}
+    answers["other_settings"] = {"set_ca_cert": "off", "set_client_cert": False}
     return await flows.async_configure(form["flow_id"], answers)
 
 
