@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the Eclipse Sparkplug TCK's test for a "compliant" server against Linnet:
 #   scripts/sparkplug.sh DIR
-# DIR is a checkout of eclipse-sparkplug/sparkplug. It needs Java 17, and Maven for the dependencies.
+# DIR is a checkout of eclipse-sparkplug/sparkplug. It needs Java 25, and Maven for the dependencies.
 # The TCK's test for an "aware" server only runs inside HiveMQ; hooks/sparkplug tests those statements.
 set -euo pipefail
 sources=$(cd "${1:?usage: sparkplug.sh DIR}/tck/src/main/java" && pwd)
