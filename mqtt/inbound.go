@@ -49,7 +49,7 @@ type inbound struct {
 	preConnectBytes int          // the amount that reservePreConnect has charged
 	loop            loopState
 	quiet           bool          // the input follows a silence, and batching is enabled; see socket.Batching
-	syncDelay       time.Duration // Options.SyncDelay if the input is a single packet after so long a silence, or else 0
+	syncDelay       time.Duration // Options.SyncDelay if the input is a single packet after twice so long a silence, or else 0
 	mayHold         bool          // the input is a single packet of a client that is not waiting to send the next; see heldCommits
 }
 
@@ -266,7 +266,8 @@ func (in *inbound) recordArrival(b []byte) (silence time.Duration) {
 	in.now = s.clock.Now()
 	silence = time.Duration(in.now) - time.Duration(in.client.lastReceived.Swap(int64(in.now)))
 	o := s.current.Load()
-	if in.syncDelay = o.SyncDelay; in.syncDelay > 0 && (silence < in.syncDelay || !isOnePacket(b)) {
+	// A silence of one delay may have been the wait for the previous PUBACK.
+	if in.syncDelay = o.SyncDelay; in.syncDelay > 0 && (silence < 2*in.syncDelay || !isOnePacket(b)) {
 		in.syncDelay = 0
 	}
 	enabled := !o.DisableBatching

@@ -150,8 +150,8 @@ type Options struct {
 	ListenerDurability map[string]Durability
 	// TopicDurability overrides both for messages; the first match wins.
 	TopicDurability []TopicDurability
-	// SyncDelay lets the PUBACK for a single QoS 1 message wait this long for its sync, if the client has been silent for as
-	// long. Clients that rarely send then share their syncs, which spares flash storage. The delivery does not wait. It is
+	// SyncDelay lets the PUBACK for a single QoS 1 message wait this long for its sync, if the client has been silent for twice
+	// as long. Clients that rarely send then share their syncs, which spares flash storage. The delivery does not wait. It is
 	// at most 2 s; default 0.
 	SyncDelay time.Duration
 	// AnnounceDurability reports the effective durability to MQTT 5.0 clients with stored sessions, in the

@@ -249,7 +249,7 @@ func TestSyncDelay(t *testing.T) {
 				}
 				var payloads []string
 				for range rounds {
-					testkit.Advance(delay)
+					testkit.Advance(2 * delay)
 					began, stored := time.Now(), sc.Count(t, 'q')
 					for _, pub := range pubs {
 						payloads = append(payloads, fmt.Sprint(len(payloads)))
@@ -283,7 +283,7 @@ func TestSyncDelayDoesNotSlowAnActiveClient(t *testing.T) {
 		sc := holding(t, &mqtt.Options{SyncDelay: time.Second})
 		sc.Offline("sub", "t", 1)
 		rare := sc.ConnectClean("rare")
-		testkit.Advance(time.Second)
+		testkit.Advance(2 * time.Second)
 		active := sc.ConnectClean("active")
 		rare.Send(&packets.Publish{Topic: "t", Payload: []byte("1"), QoS: 1, PacketID: 1})
 		synctest.Wait()
@@ -295,4 +295,25 @@ func TestSyncDelayDoesNotSlowAnActiveClient(t *testing.T) {
 		sc.Crash()
 		sc.Expect("sub", "1", "2")
 	})
+}
+
+// A client that waits for each PUBACK is delayed once after a pause. That wait does not count as its next pause.
+func TestSyncDelayDoesNotSlowAWaitingClient(t *testing.T) {
+	t.Parallel()
+	const delay, messages = time.Second, 10
+	for _, interval := range []time.Duration{0, delay / 5, delay * 9 / 10} {
+		synctest.Test(t, func(t *testing.T) {
+			sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{SyncDelay: delay})
+			pub := sc.ConnectClean("pub")
+			testkit.Advance(time.Second + 2*delay)
+			began := time.Now()
+			for range messages {
+				pub.Publish("t", "reading", 1, true)
+				testkit.Advance(interval)
+			}
+			if waited := time.Since(began) - messages*interval; waited < delay || waited > delay+delay/10 {
+				t.Errorf("with pauses of %v, the PUBACKs took %v in all", interval, waited)
+			}
+		})
+	}
 }

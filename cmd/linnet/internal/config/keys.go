@@ -489,7 +489,7 @@ func (s *Store) keys() Keys {
 		},
 		{
 			"sync_delay", Duration(&s.SyncDelay, 0, 0, 2*time.Second, time.Millisecond),
-			"How long the PUBACK for a QoS 1 message may wait, if its client has been silent for as long, so that devices share their syncs. " +
+			"How long the PUBACK for a QoS 1 message may wait, if its client has been silent for twice as long, so that devices share their syncs. " +
 				"With 1s, an SD card wears much less, and the guarantees stay the same. Deliveries do not wait. See docs/concepts/durability.md.",
 		},
 		{"announce_durability", Boolean(&s.Announce, false), "Report the applicable durability level to MQTT 5.0 clients, in the CONNACK user property durability."},
