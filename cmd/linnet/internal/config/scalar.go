@@ -154,7 +154,7 @@ func describeSize(lo, hi int64) string {
 
 // Duration holds a time span from least to most, in whole steps.
 func Duration(p *time.Duration, def, lo, hi, step time.Duration) *Scalar {
-	want := "a duration from " + formatDuration(lo) + " to " + formatDuration(hi) + ", such as 10s, 5m or 1h30m"
+	want := "a duration from " + formatDuration(lo) + " to " + formatDuration(hi)
 	if step == time.Second {
 		want += ", in whole seconds"
 	}
