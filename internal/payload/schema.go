@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -114,7 +113,7 @@ func readImport(dir, name string, read func(path string) ([]byte, error)) ([]byt
 }
 
 func readDescriptors(file string) (files []protoreflect.FileDescriptor, err error) {
-	b, err := os.ReadFile(file)
+	b, err := textfile.ReadBytes(file)
 	if err != nil {
 		return nil, err
 	}

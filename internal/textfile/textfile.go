@@ -44,7 +44,7 @@ func About(err error, files ...string) error { return FilesError{err, files} }
 // Read returns the text of a file as Decode does. An error about the file itself
 // has its full path.
 func Read(path string) ([]byte, error) {
-	raw, err := readFile(path)
+	raw, err := ReadBytes(path)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func Read(path string) ([]byte, error) {
 // ReadUnchecked returns the content of a file as ToUTF8 does, for a file that need not be valid text: DER,
 // PEM with any encoding between its blocks, or a format whose parser checks it.
 func ReadUnchecked(path string) ([]byte, error) {
-	raw, err := readFile(path)
+	raw, err := ReadBytes(path)
 	return ToUTF8(raw), err
 }
 
@@ -144,8 +144,8 @@ func CheckSize(path string, limit int64) error {
 	return nil
 }
 
-// readFile is like os.ReadFile, but refuses a file over maxBytes, and its errors include the full path.
-func readFile(path string) ([]byte, error) {
+// ReadBytes is like os.ReadFile, but refuses a file over 256 MiB, and its errors include the full path.
+func ReadBytes(path string) ([]byte, error) {
 	if err := CheckSize(path, maxBytes); err != nil {
 		return nil, err
 	}

@@ -3,10 +3,11 @@ package config
 import (
 	"crypto/sha256"
 	"errors"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 // Change is a key whose value differs between two configurations.
@@ -109,7 +110,7 @@ func (c *Config) Fingerprint(section string) [sha256.Size]byte {
 		}
 		h.Write([]byte(strconv.Quote(comparisonKey(k.Value))))
 		for _, file := range (Keys{*k}).files() {
-			text, _ := os.ReadFile(file) // the code that needs the file reports the error
+			text, _ := textfile.ReadBytes(file) // the code that needs the file reports the error
 			h.Write(text)
 		}
 	})

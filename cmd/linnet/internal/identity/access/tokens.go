@@ -3,12 +3,12 @@ package access
 import (
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth/jwt"
 	"github.com/linnetmq/linnet/internal/outbound"
+	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 // openTokens creates the source for JSON Web Tokens.
@@ -23,7 +23,7 @@ func openTokens(c *config.Tokens, log *slog.Logger) (*jwt.Source, error) {
 		LenientTimes: c.LenientTimes, Tenant: c.Tenant,
 	}
 	if c.PublicKeyFile != "" {
-		if o.PublicKey, err = os.ReadFile(c.PublicKeyFile); err != nil {
+		if o.PublicKey, err = textfile.ReadBytes(c.PublicKeyFile); err != nil {
 			return nil, fmt.Errorf("access.jwt: read public key: %w", err)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"log/slog"
-	"os"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/internal/textfile"
@@ -37,7 +36,7 @@ func (s *Setup) Apply(ctx context.Context, db *userdb.DB) error {
 	if err != nil {
 		return err
 	}
-	raw, err := os.ReadFile(s.File)
+	raw, err := textfile.ReadBytes(s.File)
 	switch {
 	case imported:
 		if err == nil && int64(crc32.ChecksumIEEE(raw)) != checksum {
@@ -66,7 +65,7 @@ func (s *Setup) Apply(ctx context.Context, db *userdb.DB) error {
 
 // Check reports why the file could not be imported, if it exists.
 func Check(file string) error {
-	raw, err := os.ReadFile(file)
+	raw, err := textfile.ReadBytes(file)
 	if file == "" || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

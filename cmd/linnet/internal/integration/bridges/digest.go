@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 // digest represents the contents of the bridges' files (secrets and certificates), which
@@ -30,7 +31,7 @@ func digestOfFiles(paths []string) digest {
 			names = append(names, filepath.Join(path, e.Name()))
 		}
 		for _, name := range names {
-			text, _ := os.ReadFile(name)
+			text, _ := textfile.ReadBytes(name)
 			sum := sha256.Sum256(text)
 			h.Write(sum[:])
 		}
