@@ -61,7 +61,7 @@ func (s *soak) connectWithCertificate(username string) (c *mqttclient.Client) {
 	config.RootCAs.AppendCertsFromPEM([]byte(issued.CA))
 	s.eventually(func() (err error) {
 		c, err = mqttclient.Dial(s.ctx, mqttclient.Options{
-			URL: "mqtts://" + s.tlsAddresses[1], TLS: config, ClientID: username,
+			URL: "mqtts://" + s.tlsAddresses[1], TLS: config, ClientID: "device",
 			KeepSession: true, Properties: packets.Properties{SessionExpiryInterval: 600},
 		})
 		return err
