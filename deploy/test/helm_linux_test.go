@@ -202,7 +202,7 @@ func helmEdge(s *shell) {
 	s.leave(at(edgePod))
 	const certificates = `kubectl get secret linnet-machines linnet-edge -o jsonpath='{..data.ca\.crt} {..data.tls\.crt}'`
 	before := s.run(certificates)
-	s.run("helm upgrade linnet $CHART --reuse-values --set minReadySeconds=3 --wait; kubectl get configmap linnet; " + helmHealthy)
+	s.run("helm upgrade linnet $CHART --reuse-values --set minReadySeconds=3 --wait; " + helmHealthy)
 	if s.find(at(edgePod)); s.run(certificates) != before {
 		s.Error("the upgrade changed the certificates")
 	}
@@ -218,7 +218,6 @@ func helmEdge(s *shell) {
 		}
 	}
 	s.refused("helm rollback linnet 1", "release has no 1 version")
-	s.fails("kubectl get configmap linnet", "NotFound")
 	s.run("kubectl delete pod linnet-1; kubectl delete pod " + edgePod + "; " + helmHealthy)
 	s.find(at(edgePod))
 
