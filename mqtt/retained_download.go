@@ -51,9 +51,24 @@ func (s *session) awaitsStore(cur *retainedCursor) bool {
 	}
 	repair := &s.server.repair
 	cur.rewound = cur.rewound && repair.dirty.Load()
-	cur.unstored = slices.DeleteFunc(cur.unstored, func(step *downloadStep) bool { return !s.window.hasSeq(step.seq) })
-	hasOnlyUnstored := len(cur.unstored) > 0 && cur.ended && cur.next == len(cur.found)
+	hasOnlyUnstored := s.hasOnlyUnstored(cur)
 	return s.openQueueLocked() != nil || (s.subscriptions.has(cur.sub) && (repair.down.Load() || cur.rewound || hasOnlyUnstored))
+}
+
+// hasOnlyUnstored reports whether a cursor has sent everything, and stays only to hold its stored position.
+func (s *session) hasOnlyUnstored(cur *retainedCursor) bool {
+	cur.unstored = slices.DeleteFunc(cur.unstored, func(step *downloadStep) bool { return !s.window.hasSeq(step.seq) })
+	return len(cur.unstored) > 0 && cur.ended && cur.next == len(cur.found)
+}
+
+// promoteCursor moves the first cursor that has more to do ahead of those that only hold their stored position, which can
+// last long after the store's repair. It waits for staged messages, since a failed commit could rewind their cursor.
+func (s *session) promoteCursor() {
+	i := slices.IndexFunc(s.cursors, func(cur *retainedCursor) bool { return !s.hasOnlyUnstored(cur) })
+	for ; i > 0 && len(s.resend) == 0; i-- {
+		s.cursors[i-1].passAt = s.cursors[i].passAt // limitWait relies on their order
+		s.cursors[i-1], s.cursors[i] = s.cursors[i], s.cursors[i-1]
+	}
 }
 
 // sendRetainedDurable stores a cursor's message, and sends or stages it.

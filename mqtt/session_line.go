@@ -133,6 +133,7 @@ func (s *session) trimLine() {
 
 // blockingCursor returns the first cursor, or nil if there is none or the line may pass it.
 func (s *session) blockingCursor() *retainedCursor {
+	s.promoteCursor()
 	if len(s.cursors) == 0 || s.awaitsStore(s.cursors[0]) || s.isOverdueBehind(s.cursors[0]) || s.isCrowded() {
 		return nil
 	}

@@ -35,7 +35,8 @@ import (
 //   - A QoS 2 message arrives once.
 func TestOrderHistories(t *testing.T) {
 	t.Parallel()
-	for _, seed := range need.Seeds(t, 40, 120, 5000) {
+	rare := []uint64{1293, 3468} // a download follows one whose last commits have failed
+	for _, seed := range append(need.Seeds(t, 40, 120, 5000), rare...) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
