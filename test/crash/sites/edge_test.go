@@ -20,13 +20,14 @@ import (
 // TestCompressionInACluster sends a message to the center and back, at its leader and at an edge node.
 func TestCompressionInACluster(t *testing.T) {
 	const listeners = "listeners: [{id: ws, protocol: ws, address: 'ADDRESS', anonymous: everybody, compression: true}, {address: '127.0.0.1:0'}]\n"
+	linnet := program.Linnet(t) // the build does not count against the timeout
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	peer := testport.Address(t)
 	for _, cluster := range []string{"cluster: {address: '%s', machines: ['%[1]s']}", "cluster: {join: ['%s']}"} {
 		node := newBroker(t, listeners+fmt.Sprintf(cluster, peer))
 		var err error
-		node.process, err = brokerproc.Start(t.Context(), brokerproc.Options{Command: []string{program.Linnet(t), "-c", "linnet.yaml"}, Dir: node.dir})
+		node.process, err = brokerproc.Start(t.Context(), brokerproc.Options{Command: []string{linnet, "-c", "linnet.yaml"}, Dir: node.dir})
 		must(t, err)
 		_, err = node.process.AwaitReady(ctx)
 		must(t, err)
