@@ -51,7 +51,10 @@ var writeWays = []writeWay{
 	{name: "rule on an outcome", access: asOperator, after: func(c *cell) answer { return c.b.publish("outcome/for/"+c.user, false) }},
 	{name: "rule to $delayed", access: asOperator, after: func(c *cell) answer { return c.b.publish("later/for/"+c.user, false) }},
 	{name: "rule with an envelope", access: asOperator, after: func(c *cell) answer { return c.b.publish("envelope/for/"+c.user, false) }},
-	{name: "rule with separate queues", access: asOperator, after: func(c *cell) answer { return c.b.publish("queued/for/"+c.user, false) }},
+	{
+		name: "rule with separate queues", access: asOperator, after: func(c *cell) answer { return c.b.publish("queued/for/"+c.user, false) },
+		documented: map[string]effect{queueQuota: defers}, // its bridge leads to a source, whose 503 it retries
+	},
 	{name: "test message of a bridge", access: asOperator, after: sendTestMessage},
 	{
 		name: "test message with the scope publish", access: never, after: sendTestMessage,
