@@ -31,7 +31,7 @@ func TestContents(t *testing.T) {
 		if system == "windows" {
 			unpack = "unzip -q " + stem + ".zip; mv linnet.exe linnet"
 		}
-		s.run("rm -f ./*; "+unpack+`
+		s.run("rm -rf ./*; "+unpack+`
 			go version -m linnet | awk '$1 == "dep" { print $2 "@" $3 }' | sort >built; [ -s built ]
 			sed -n 's/^======== \([^ ]*\): .*/\1/p' NOTICES | grep -v ^stdlib@ | sort -u | diff - built
 			sed -n 's/.*"purl": "pkg:golang.\([^"]*\)".*/\1/p' `+stem+`.cdx.json | grep -v -e ^stdlib@ -e linnetmq | sed s/%2B/+/ | sort | diff - built
