@@ -125,8 +125,8 @@ func (s *section) link() string {
 	return fmt.Sprintf("[%s](#%s)", strings.NewReplacer("[", `\[`, "]", `\]`, "_", `\_`).Replace(s.name), anchor(s.name))
 }
 
-// unitExamples removes the examples of sizes, which the head of the page gives once.
-var unitExamples = strings.NewReplacer(", such as 64KiB or 1MiB", "")
+// unitExamples removes the examples of durations and sizes, which the head of the page gives once.
+var unitExamples = strings.NewReplacer(", such as 10s", "", ", such as 64KiB or 1MiB", "")
 
 // row returns the key's row in the table of its section.
 func (e *Entry) row() string {

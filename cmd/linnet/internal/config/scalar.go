@@ -155,6 +155,9 @@ func describeSize(lo, hi int64) string {
 // Duration holds a time span from least to most, in whole steps.
 func Duration(p *time.Duration, def, lo, hi, step time.Duration) *Scalar {
 	want := "a duration from " + formatDuration(lo) + " to " + formatDuration(hi)
+	if lo <= 10*time.Second && hi >= 10*time.Second { // otherwise the bounds are the examples
+		want += ", such as 10s"
+	}
 	if step == time.Second {
 		want += ", in whole seconds"
 	}

@@ -8,7 +8,7 @@ data_dir: linnet-data
 
 # Time allowed for delivering pending messages at shutdown. With a store, the broker waits at most 0.5 s,
 # because undelivered messages are persisted. A follower or an edge node disconnects its clients gradually
-# within this time. Allowed: a duration from 0s to 1d.
+# within this time. Allowed: a duration from 0s to 1d, such as 10s.
 shutdown_timeout: 10s
 
 # Allow the API, the dashboard and commands to change the configuration. Set it to false if you deploy the
@@ -18,7 +18,7 @@ runtime_changes: true
 
 # Period over which idle clients are disconnected during a restart or upgrade, so that they do not all
 # reconnect at once. With 0s, they are disconnected immediately. Linux only. See docs/migrate/upgrade.md.
-# Allowed: a duration from 0s to 1h.
+# Allowed: a duration from 0s to 1h, such as 10s.
 restart_spread: 0s
 
 # Network endpoints that accept client connections. A list in the file replaces the entire default list. A
@@ -101,10 +101,10 @@ listeners:
   #   # address is listed here and no other client address is reported. Allowed: networks such as 10.0.0.0/8.
   #   proxy_trusted: []
   #   # Timeout for each of these steps: the PROXY header, the TLS, QUIC or DTLS handshake, and the WebSocket
-  #   # upgrade. Allowed: a duration from 1ms to 1h.
+  #   # upgrade. Allowed: a duration from 1ms to 1h, such as 10s.
   #   handshake_timeout: 10s
   #   # Idle time before and between TCP keepalive probes, which detect dead peers. Allowed: a duration from
-  #   # 1s to 1d, or off.
+  #   # 1s to 1d, such as 10s, or off.
   #   tcp_keep_alive: 15s
   #   # Durability level for acknowledgments to clients of this listener. Default: the value of
   #   # store.durability. Allowed: fsync, os or none.
@@ -249,7 +249,7 @@ listeners:
   #       # executable and its arguments.
   #       dns_command: []
   #       # Time for new TXT records to reach all authoritative name servers, before the CA checks them.
-  #       # Defaults to 1m. Allowed: a duration from 1ms to 1h, or default.
+  #       # Defaults to 1m. Allowed: a duration from 1ms to 1h, such as 10s, or default.
   #       dns_wait: default
   #       # Type of the certificate's key: ECDSA P-256, or RSA 2048 for legacy devices. Default: ecdsa.
   #       # Allowed: ecdsa or rsa.
@@ -392,13 +392,14 @@ access:
     # Number of iterations for password_hash: pbkdf2. Allowed: an integer from 1 to 10000000.
     pbkdf2_rounds: 4096
     # Timeout for a request to the backend. Clients that depend on a request that timed out are refused with
-    # "server unavailable". Allowed: a duration from 1ms to 1m.
+    # "server unavailable". Allowed: a duration from 1ms to 1m, such as 10s.
     timeout: 5s
     # Interval at which the users and permissions of connected clients are reloaded. Changes take effect
-    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d.
+    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d, such
+    # as 10s.
     refresh: 1m
     # While the backend is unreachable, how long after its last successful lookup a client can still log in
-    # with the same password. Allowed: a duration from 1s to 365d, or off.
+    # with the same password. Allowed: a duration from 1s to 365d, such as 10s, or off.
     admit_known: "off"
   # Authentication and authorization with MySQL or MariaDB. See docs/guides/databases.md.
   mysql:
@@ -445,13 +446,14 @@ access:
     # Number of iterations for password_hash: pbkdf2. Allowed: an integer from 1 to 10000000.
     pbkdf2_rounds: 4096
     # Timeout for a request to the backend. Clients that depend on a request that timed out are refused with
-    # "server unavailable". Allowed: a duration from 1ms to 1m.
+    # "server unavailable". Allowed: a duration from 1ms to 1m, such as 10s.
     timeout: 5s
     # Interval at which the users and permissions of connected clients are reloaded. Changes take effect
-    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d.
+    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d, such
+    # as 10s.
     refresh: 1m
     # While the backend is unreachable, how long after its last successful lookup a client can still log in
-    # with the same password. Allowed: a duration from 1s to 365d, or off.
+    # with the same password. Allowed: a duration from 1s to 365d, such as 10s, or off.
     admit_known: "off"
   # Authentication and authorization with Redis. See docs/guides/databases.md.
   redis:
@@ -499,13 +501,14 @@ access:
     # Number of iterations for password_hash: pbkdf2. Allowed: an integer from 1 to 10000000.
     pbkdf2_rounds: 4096
     # Timeout for a request to the backend. Clients that depend on a request that timed out are refused with
-    # "server unavailable". Allowed: a duration from 1ms to 1m.
+    # "server unavailable". Allowed: a duration from 1ms to 1m, such as 10s.
     timeout: 5s
     # Interval at which the users and permissions of connected clients are reloaded. Changes take effect
-    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d.
+    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d, such
+    # as 10s.
     refresh: 1m
     # While the backend is unreachable, how long after its last successful lookup a client can still log in
-    # with the same password. Allowed: a duration from 1s to 365d, or off.
+    # with the same password. Allowed: a duration from 1s to 365d, such as 10s, or off.
     admit_known: "off"
   # Authentication and authorization with an HTTP service. See docs/guides/databases.md.
   http:
@@ -555,13 +558,14 @@ access:
     # without $; do not also set header or header_file.
     #header_env: ""
     # Timeout for a request to the backend. Clients that depend on a request that timed out are refused with
-    # "server unavailable". Allowed: a duration from 1ms to 1m.
+    # "server unavailable". Allowed: a duration from 1ms to 1m, such as 10s.
     timeout: 5s
     # Interval at which the users and permissions of connected clients are reloaded. Changes take effect
-    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d.
+    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d, such
+    # as 10s.
     refresh: 1m
     # While the backend is unreachable, how long after its last successful lookup a client can still log in
-    # with the same password. Allowed: a duration from 1s to 365d, or off.
+    # with the same password. Allowed: a duration from 1s to 365d, such as 10s, or off.
     admit_known: "off"
   # Authentication and authorization with LDAP or Active Directory. See docs/guides/ldap.md.
   ldap:
@@ -622,16 +626,17 @@ access:
     # reads it from an Active Directory domain. Allowed: an integer from 2 to 65535, or auto.
     lockout_threshold: auto
     # Time after which the directory forgets incorrect passwords. auto reads it from an Active Directory
-    # domain, and is otherwise 30m. Allowed: a duration from 1s to 365d, or auto.
+    # domain, and is otherwise 30m. Allowed: a duration from 1s to 365d, such as 10s, or auto.
     lockout_window: auto
     # Timeout for a request to the backend. Clients that depend on a request that timed out are refused with
-    # "server unavailable". Allowed: a duration from 1ms to 1m.
+    # "server unavailable". Allowed: a duration from 1ms to 1m, such as 10s.
     timeout: 5s
     # Interval at which the users and permissions of connected clients are reloaded. Changes take effect
-    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d.
+    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d, such
+    # as 10s.
     refresh: 1m
     # While the backend is unreachable, how long after its last successful lookup a client can still log in
-    # with the same password. Allowed: a duration from 1s to 365d, or off.
+    # with the same password. Allowed: a duration from 1s to 365d, such as 10s, or off.
     admit_known: "off"
   # Authentication with JSON Web Tokens (JWT). See docs/guides/databases.md.
   jwt:
@@ -657,7 +662,7 @@ access:
       # Private key for the client certificate.
       #key_file: ""
     # Interval at which the key set is reloaded. It is also reloaded when a token refers to an unknown key.
-    # Allowed: a duration from 1s to 365d.
+    # Allowed: a duration from 1s to 365d, such as 10s.
     refresh: 1h
     # Allowed signing algorithms. Default: HS256 with a secret, otherwise RS256 and ES256. Allowed: algorithms
     # such as ES256.
@@ -750,7 +755,7 @@ admin:
       # executable and its arguments.
       #dns_command: []
       # Time for new TXT records to reach all authoritative name servers, before the CA checks them. Defaults
-      # to 1m. Allowed: a duration from 1ms to 1h, or default.
+      # to 1m. Allowed: a duration from 1ms to 1h, such as 10s, or default.
       dns_wait: default
       # Type of the certificate's key: ECDSA P-256, or RSA 2048 for legacy devices. Default: ecdsa. Allowed:
       # ecdsa or rsa.
@@ -886,10 +891,11 @@ admin:
 capabilities:
   # Maximum time that a session is kept after its client disconnects. This is also the expiry interval of
   # persistent MQTT 3.x sessions. It applies to existing sessions too: lowering it expires those that have
-  # been offline for longer. Allowed: a duration from 1s to 49710d6h28m15s, in whole seconds, or never.
+  # been offline for longer. Allowed: a duration from 1s to 49710d6h28m15s, such as 10s, in whole seconds, or
+  # never.
   maximum_session_expiry_interval: never
   # Maximum lifetime of a message, including retained messages. Allowed: a duration from 1s to 49710d6h28m15s,
-  # in whole seconds, or never.
+  # such as 10s, in whole seconds, or never.
   maximum_message_expiry_interval: never
   # Maximum number of unacknowledged QoS 1 and 2 messages from a client. Allowed: an integer from 1 to 65535.
   receive_maximum: 1024
@@ -915,7 +921,7 @@ capabilities:
   # Support retained messages.
   retain_available: true
   # How long a new message stays retained if it has no expiry interval. Queued copies are not affected.
-  # Allowed: a duration from 1s to 49710d6h28m15s, in whole seconds, or never.
+  # Allowed: a duration from 1s to 49710d6h28m15s, such as 10s, in whole seconds, or never.
   default_retained_expiry: never
   # Maximum number of retained messages. At the limit, a message on another topic is delivered, but not
   # retained. Allowed: an integer from 1 to 2147483647, or none.
@@ -939,8 +945,8 @@ capabilities:
   # Oldest MQTT version that the broker accepts. Allowed: 3.1, 3.1.1 or 5.0.
   minimum_protocol_version: "3.1"
   # Maximum Keep Alive for MQTT 5.0 clients. A client that requests a longer Keep Alive, or disables it, is
-  # assigned this value. With none, the client's value is used. Allowed: a duration from 1s to 18h12m15s, in
-  # whole seconds, or none.
+  # assigned this value. With none, the client's value is used. Allowed: a duration from 1s to 18h12m15s, such
+  # as 10s, in whole seconds, or none.
   server_keep_alive: none
   # Prefix of the client IDs that the broker assigns to clients that connect without one. Allowed: a string
   # such as auto-.
@@ -989,7 +995,7 @@ limits:
   # such as 512MiB or 2GiB, or auto, or none.
   memory_budget: auto
   # Time allowed for a new connection to send its complete CONNECT packet. Time spent queued for
-  # authentication is not included. Allowed: a duration from 1ms to 1h.
+  # authentication is not included. Allowed: a duration from 1ms to 1h, such as 10s.
   connect_timeout: 10s
   # Maximum packet size before a client is authenticated. Allowed: a size from 16B to 268435460B, such as
   # 64KiB or 1MiB.
@@ -1057,9 +1063,10 @@ limits:
     # Maximum number of times that a client can connect within the window. Allowed: an integer from 1 to
     # 2147483647, or off.
     count: "off"
-    # Period over which connections are counted. Allowed: a duration from 1s to 1d.
+    # Period over which connections are counted. Allowed: a duration from 1s to 1d, such as 10s.
     window: 1m
-    # Duration of the ban. These bans do not survive a broker restart. Allowed: a duration from 1s to 365d.
+    # Duration of the ban. These bans do not survive a broker restart. Allowed: a duration from 1s to 365d,
+    # such as 10s.
     ban: 5m
   # Maximum number of bytes read from a connection at a time. Allowed: a size from 512B to 1GiB, such as 64KiB
   # or 1MiB.
@@ -1122,13 +1129,13 @@ sessions:
   # Allowed: round_robin, random, sticky, hash_client or hash_topic.
   shared_strategy: round_robin
   # Time after which an unacknowledged message is resent to a connected MQTT 3.x client. MQTT 5.0 does not
-  # allow such retries. Allowed: a duration from 1s to 1d, or never.
+  # allow such retries. Allowed: a duration from 1s to 1d, such as 10s, or never.
   retry_interval: never
   # Resend an unacknowledged QoS 1 message even if it has expired, as MQTT requires. Set it to false if a late
   # command could do harm.
   resend_expired: true
   # Time allowed for clients to reconnect after a broker restart before their Will Messages are published.
-  # Allowed: a duration from 1s to 1d.
+  # Allowed: a duration from 1s to 1d, such as 10s.
   will_restart_delay: 1m
 
 # Limits on the messages queued for slow or offline clients.
@@ -1148,7 +1155,7 @@ queues:
   durable_maximum_bytes: auto
   # Maximum time that a QoS 1 or 2 message stays queued for a durable session. Expired messages are dropped
   # when the queue is read or needs space. The Message Expiry Interval sent to MQTT 5.0 subscribers never
-  # exceeds this value. Allowed: a duration from 1s to 49710d6h28m15s, in whole seconds, or none.
+  # exceeds this value. Allowed: a duration from 1s to 49710d6h28m15s, such as 10s, in whole seconds, or none.
   durable_maximum_age: none
   # Maximum number of messages queued across all sessions. At the limit, the policy applies to every queue
   # that is not empty. The total size is limited by limits.memory_budget and store.maximum_bytes. Allowed: an
@@ -1212,16 +1219,17 @@ store:
 backups:
   # Directory for backups, preferably on another disk. Default: backups in the data directory.
   #directory: ""
-  # Interval between scheduled backups. Allowed: a duration from 1s to 365d, in whole seconds, or off.
+  # Interval between scheduled backups. Allowed: a duration from 1s to 365d, such as 10s, in whole seconds, or
+  # off.
   interval: "off"
   # Time of a scheduled backup within the interval. With an interval of 24h, 3h means 03:00 UTC. Allowed: a
-  # duration from 0s to 365d, in whole seconds.
+  # duration from 0s to 365d, such as 10s, in whole seconds.
   offset: 0s
   # Number of scheduled backups to keep. Other backups are never deleted automatically. Allowed: an integer
   # from 1 to 1000.
   keep: 7
   # Age of the last good backup at which an alarm is raised. auto is twice the interval, or no alarm without a
-  # schedule. Allowed: a duration from 1s to 730d, in whole seconds, or auto.
+  # schedule. Allowed: a duration from 1s to 730d, such as 10s, in whole seconds, or auto.
   maximum_age: auto
   # Include API keys and bans in backups of only the store.
   include_keys_and_bans: false
@@ -1243,7 +1251,8 @@ backups:
   #   filters: []
   #   # Retention limits. All of them apply.
   #   keep:
-  #     # Maximum age of a message. Allowed: a duration from 1s to 36500d, in whole seconds, or none.
+  #     # Maximum age of a message. Allowed: a duration from 1s to 36500d, such as 10s, in whole seconds, or
+  #     # none.
   #     age: none
   #     # Maximum total size, before compression by the store. The oldest messages are deleted first. With
   #     # auto, it is 1 GiB if no other limit is set. Otherwise nothing is deleted for its size, and
@@ -1271,7 +1280,7 @@ backups:
   #   # Recommended if devices publish at QoS 0. It departs from the MQTT specification.
   #   upgrade_qos: false
   #   # Time that a worker has for its oldest unacknowledged message. It is then disconnected, and other
-  #   # workers get its messages. Allowed: a duration from 1s to 1d, in whole seconds, or none.
+  #   # workers get its messages. Allowed: a duration from 1s to 1d, such as 10s, in whole seconds, or none.
   #   ack_timeout: 30s
   #   # Tenant whose clients are the workers. The filter is then relative to its topics, and the queue counts
   #   # against its quotas. Allowed: the name of a tenant.
@@ -1282,8 +1291,8 @@ backups:
   #     # With auto, the queue is full when it is larger than both 64 MiB and the space that is left in the
   #     # store. Allowed: a size from 1KiB to 1048576GiB, such as 64KiB or 1MiB, or auto.
   #     maximum_bytes: auto
-  #     # Maximum time that a message stays queued. Allowed: a duration from 1s to 3650d, in whole seconds, or
-  #     # none.
+  #     # Maximum time that a message stays queued. Allowed: a duration from 1s to 3650d, such as 10s, in
+  #     # whole seconds, or none.
   #     maximum_age: none
   #     # Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest
   #     # message. reject_publish: refuse the message before it is delivered to any subscriber. auto:
@@ -1478,7 +1487,7 @@ sparkplug: false
   #   queue_size: none
   #   # Maximum number of events per request. Allowed: an integer from 1 to 100000.
   #   batch_size: 100
-  #   # Maximum time to wait for a batch to fill. Allowed: a duration from 1ms to 1m.
+  #   # Maximum time to wait for a batch to fill. Allowed: a duration from 1ms to 1m, such as 10s.
   #   batch_delay: 100ms
   #   # Number of times a failing event is sent before it is dead-lettered. Events stay queued while the
   #   # receiver is unreachable or the URL or credentials are wrong. Allowed: an integer from 1 to 1000.
@@ -1600,23 +1609,25 @@ sparkplug: false
   #     # published while the bridge is disconnected are not received.
   #     clean_start: false
   #     # How long a remote MQTT 5.0 broker keeps the session of a disconnected bridge. Allowed: a duration
-  #     # from 1s to 49710d6h28m15s, in whole seconds, or never.
+  #     # from 1s to 49710d6h28m15s, such as 10s, in whole seconds, or never.
   #     session_expiry: never
-  #     # Keep Alive interval, used to detect a dead connection. Allowed: a duration from 5s to 18h12m15s, in
-  #     # whole seconds.
+  #     # Keep Alive interval, used to detect a dead connection. Allowed: a duration from 5s to 18h12m15s,
+  #     # such as 10s, in whole seconds.
   #     keep_alive: 1m
-  #     # Timeout for each connection attempt, and for an acknowledgment. Allowed: a duration from 1ms to 1h.
+  #     # Timeout for each connection attempt, and for an acknowledgment. Allowed: a duration from 1ms to 1h,
+  #     # such as 10s.
   #     timeout: 30s
   #     # Minimum delay between connection attempts. The delay increases with random jitter, so that many
-  #     # bridges do not reconnect at the same time. Allowed: a duration from 1ms to 1h.
+  #     # bridges do not reconnect at the same time. Allowed: a duration from 1ms to 1h, such as 10s.
   #     retry_minimum: 1s
   #     # Maximum delay between connection attempts. If it equals retry_minimum, the delay is constant.
-  #     # Allowed: a duration from 1ms to 2h.
+  #     # Allowed: a duration from 1ms to 2h, such as 10s.
   #     retry_maximum: 30s
   #     # When to connect. automatic: reconnect whenever the connection is lost. lazy: connect only while
   #     # there are messages to send. once: do not reconnect. Allowed: automatic, lazy or once.
   #     start: automatic
-  #     # With start: lazy, how long an idle connection stays open. Allowed: a duration from 1s to 1d.
+  #     # With start: lazy, how long an idle connection stays open. Allowed: a duration from 1s to 1d, such as
+  #     # 10s.
   #     idle_timeout: 1m
   #     # Maximum number of messages that a remote MQTT 5.0 broker can send before the first is stored
   #     # locally. Outgoing messages are limited by window. Allowed: an integer from 1 to 65535.
@@ -1683,7 +1694,7 @@ sparkplug: false
   #     # Compression codec for records. Some services and consumers do not support every codec. Allowed:
   #     # none, gzip, snappy, lz4 or zstd.
   #     compression: none
-  #     # Maximum time to wait for a batch to fill. Allowed: a duration from 1ms to 1m.
+  #     # Maximum time to wait for a batch to fill. Allowed: a duration from 1ms to 1m, such as 10s.
   #     linger: 5ms
   #     # Maximum record size. Larger messages are dead-lettered. The Kafka topic's max.message.bytes must be
   #     # at least this large. Allowed: a size from 1KiB to 64MiB, such as 64KiB or 1MiB.
@@ -1918,10 +1929,10 @@ sparkplug: false
   #       minimum_version: "1.2"
   #     # Maximum number of messages and events per request. Allowed: an integer from 1 to 10000.
   #     batch_size: 100
-  #     # Maximum time to wait for a batch to fill. Allowed: a duration from 1ms to 1m.
+  #     # Maximum time to wait for a batch to fill. Allowed: a duration from 1ms to 1m, such as 10s.
   #     batch_delay: 100ms
   #     # Request timeout. If requests time out for all messages, the timeout doubles, up to two minutes.
-  #     # Allowed: a duration from 100ms to 1h.
+  #     # Allowed: a duration from 100ms to 1h, such as 10s.
   #     timeout: 10s
   #     # Number of times a failing event in the webhook JSON format is sent before it is dead-lettered. With
   #     # unlimited, it is dead-lettered only if the service accepts other events. Events stay queued while
@@ -1945,7 +1956,8 @@ sparkplug: false
   #     statement: ""
   #     # Maximum number of rows per transaction. Allowed: an integer from 1 to 65535.
   #     batch_size: 1000
-  #     # Transaction timeout, after which the transaction is retried. Allowed: a duration from 1s to 1h.
+  #     # Transaction timeout, after which the transaction is retried. Allowed: a duration from 1s to 1h, such
+  #     # as 10s.
   #     timeout: 1m
   #   # Write messages to files in a directory, one message per line. See docs/reference/bridge-targets.md.
   #   file:
@@ -2006,10 +2018,10 @@ sparkplug: false
   #   envelope: false
   #   # Length of an aggregation window, aligned to the clock. The rule emits one message at the end of each
   #   # window. Expressions can use window.count, window.average(payload) and similar aggregates. Allowed: a
-  #   # duration from 1s to 31d, in whole seconds, or off.
+  #   # duration from 1s to 31d, such as 10s, in whole seconds, or off.
   #   window: "off"
   #   # Interval between the ends of overlapping (sliding) windows. The window can be at most 60 times this
-  #   # interval. Allowed: a duration from 1s to 31d, in whole seconds, or window.
+  #   # interval. Allowed: a duration from 1s to 31d, such as 10s, in whole seconds, or window.
   #   every: window
   #   # Expression for the grouping key. Windows and functions such as changed() hold separate state for each
   #   # key. Default: the topic. Allowed: an expression such as topic[1].
@@ -2019,8 +2031,8 @@ sparkplug: false
   #   # $share.
   #   watch: []
   #   # Detect inactivity: instead of passing messages as they arrive, emit the last message of a topic when
-  #   # no new message has arrived for this long. Allowed: a duration from 1s to 31d, in whole seconds, or
-  #   # off.
+  #   # no new message has arrived for this long. Allowed: a duration from 1s to 31d, such as 10s, in whole
+  #   # seconds, or off.
   #   silence: "off"
   #   # Limits on the state used by windows, silence, and functions such as changed() and latest().
   #   state:
@@ -2029,7 +2041,7 @@ sparkplug: false
   #     # an integer from 1 to 100000000, or none.
   #     maximum_keys: none
   #     # Time that a key must be idle before a new key can replace it. Keys are evicted only when the state
-  #     # is full. Allowed: a duration from 1s to 366d, in whole seconds.
+  #     # is full. Allowed: a duration from 1s to 366d, such as 10s, in whole seconds.
   #     idle_timeout: 1h
   #   # Targets of the rule. Every output message is sent to every target.
   #   to: []
@@ -2098,8 +2110,8 @@ sparkplug: false
   #   url_env: ""
   #   # SQL query that returns the rows. Requires url. Allowed: a query such as SELECT id, room FROM devices.
   #   query: ""
-  #   # Interval at which the query is run. Requires url. Allowed: a duration from 1s to 31d, in whole
-  #   # seconds.
+  #   # Interval at which the query is run. Requires url. Allowed: a duration from 1s to 31d, such as 10s, in
+  #   # whole seconds.
   #   refresh: 1m
 
 # Sources publish data from external systems as MQTT messages: Kafka records and incoming HTTP requests. See
@@ -2134,7 +2146,7 @@ sparkplug: false
   #     # earliest: at the oldest available record. Allowed: latest or earliest.
   #     start: latest
   #     # Maximum total time that the source pauses for connected subscribers with full queues. After that,
-  #     # queues.policy applies to them. Allowed: a duration from 1s to 1d, or off.
+  #     # queues.policy applies to them. Allowed: a duration from 1s to 1d, such as 10s, or off.
   #     maximum_wait: 30s
   #     # SASL username. Default: no authentication.
   #     username: ""
@@ -2220,7 +2232,7 @@ sparkplug: false
 # Thresholds and notifications for the alarms that "linnet alarms" lists.
 alarms:
   # How long a message may be queued or unacknowledged for a connected client before the slow_subscriber alarm
-  # is raised. Allowed: a duration from 1s to 1d, in whole seconds.
+  # is raised. Allowed: a duration from 1s to 1d, such as 10s, in whole seconds.
   subscriber_lag: 30s
   # Email notifications, sent when an alarm is raised or cleared. After a burst of ten, at most one is sent
   # per minute; changes in between are included in the next email.
@@ -2327,8 +2339,8 @@ metrics:
 
 # The $SYS topics.
 sys:
-  # Interval at which broker statistics are published under $SYS/broker. Allowed: a duration from 1s to 1d, in
-  # whole seconds, or off.
+  # Interval at which broker statistics are published under $SYS/broker. Allowed: a duration from 1s to 1d,
+  # such as 10s, in whole seconds, or off.
   interval: 10s
 
 # Log level, format and destination.
