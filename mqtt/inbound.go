@@ -49,7 +49,7 @@ type inbound struct {
 	preConnectBytes int          // the amount that reservePreConnect has charged
 	loop            loopState
 	quiet           bool          // the input follows a silence, and batching is enabled; see socket.Batching
-	syncDelay       time.Duration // Options.SyncDelay if the input is a single packet after twice so long a silence, or else 0
+	syncDelay       time.Duration // Options.SyncDelay if the input is a single packet after twice that silence, or else 0
 	mayHold         bool          // the input is a single packet of a client that is not waiting to send the next; see heldCommits
 }
 
