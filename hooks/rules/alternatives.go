@@ -14,7 +14,7 @@ import (
 // AlternativesObserver is an Observer that follows each alternative of a When such as payload.a > 8 || payload.b > 8, for
 // devices that omit some of its fields. An alternative is named after the fields that it reads, so it keeps its name when
 // its threshold is edited. Open alternatives are those that a message does not decide. It requires
-// Options.SkipMissingFields, and a rule without calls such as held.
+// Options.SkipMissingFields, and a rule without calls. Those of lasts and held follow the alternatives themselves.
 type AlternativesObserver interface {
 	Observer
 	// MetBy replaces Met, and also reports the alternatives that are true.
@@ -25,17 +25,43 @@ type AlternativesObserver interface {
 	UnmetWithout(topic string, open []string)
 }
 
-// alternative is an operand of the || operators at the top of a condition.
+// alternative is one way in which a condition can be true.
 type alternative struct {
-	name   string
-	strict code
+	name string
+	code code
 }
 
-func (c *compiler) alternativesOf(node ast.Node) []alternative {
-	if n, ok := node.(*ast.BinaryNode); ok && (n.Operator == "||" || n.Operator == "or") {
-		return append(c.alternativesOf(n.Left), c.alternativesOf(n.Right)...)
+// maxCombinations is how many alternatives one && may have. With more, it is a single one.
+const maxCombinations = 16
+
+func (c *compiler) alternativesOf(node ast.Node) (all []alternative) {
+	for _, n := range disjuncts(node) {
+		all = append(all, alternative{c.alternativeName(n), (&builder{compiler: c, strict: c.option == c.fields.option}).code(n)})
 	}
-	return []alternative{{c.alternativeName(node), (&builder{compiler: c, strict: true}).code(node)}}
+	return all
+}
+
+// disjuncts returns the operands of a condition's || operators, where a && (b || c) counts as a && b || a && c.
+func disjuncts(node ast.Node) (all []ast.Node) {
+	n, ok := node.(*ast.BinaryNode)
+	if !ok || !slices.Contains([]string{"||", "or", "&&", "and"}, n.Operator) {
+		return []ast.Node{node}
+	}
+	left, right := disjuncts(n.Left), disjuncts(n.Right)
+	if n.Operator == "||" || n.Operator == "or" {
+		return append(left, right...)
+	}
+	if len(left)*len(right) > maxCombinations {
+		return []ast.Node{node}
+	}
+	for _, l := range left {
+		for _, r := range right {
+			both := *n
+			both.Left, both.Right = l, r
+			all = append(all, &both)
+		}
+	}
+	return all
 }
 
 // alternativeName lists the fields that an alternative reads, or returns its text if there are none.
@@ -62,10 +88,10 @@ func (r *Rule) alternativesObserver() AlternativesObserver {
 	return found
 }
 
-// weighAlternatives returns the alternatives that are true for a message, and those that it does not decide.
-func (r *Rule) weighAlternatives(in *evalContext) (met, open []string) {
-	for _, a := range r.when.alternatives {
-		v, err := a.strict(in)
+// weigh returns the alternatives that are true for a message, and those that it does not decide.
+func weigh(alternatives []alternative, in *evalContext) (met, open []string) {
+	for _, a := range alternatives {
+		v, err := a.code(in)
 		switch holds, _ := v.(bool); {
 		case err != nil:
 			open = append(open, a.name)
@@ -84,14 +110,14 @@ func (r *Rule) notifyMet(in *evalContext, o Observer, payload []byte) {
 		return
 	}
 	payload = bytes.Clone(payload) // it may be in the context's memory, which an evaluation reuses
-	met, open := r.weighAlternatives(in)
+	met, open := weigh(r.when.alternatives, in)
 	follower.MetBy(&in.message, payload, met, open)
 }
 
 // notifyUndecided reports a message whose result depends on a field that it lacks.
 func (r *Rule) notifyUndecided(in *evalContext) {
 	if follower := r.alternativesObserver(); follower != nil {
-		if met, open := r.weighAlternatives(in); len(met) == 0 {
+		if met, open := weigh(r.when.alternatives, in); len(met) == 0 {
 			follower.Undecided(in.message.Topic, open)
 		}
 	}
@@ -101,7 +127,7 @@ func (r *Rule) notifyUndecided(in *evalContext) {
 func (r *Rule) notifyUnmet(in *evalContext, o Observer) {
 	if follower := r.alternativesObserver(); follower != nil && r.fields.lacksAny(in) {
 		r.prepareContext(in) // the prefilter may have decided
-		if met, open := r.weighAlternatives(in); len(met) == 0 && len(open) > 0 {
+		if met, open := weigh(r.when.alternatives, in); len(met) == 0 && len(open) > 0 {
 			follower.UnmetWithout(in.message.Topic, open)
 			return
 		}

@@ -57,6 +57,8 @@ type observation struct {
 	// numeric reports that the call's result is used only with operators that reject a mix of strings and
 	// numbers.
 	numeric bool
+	// met and open are the alternatives that are true, and those that the message does not decide.
+	met, open []string
 }
 
 // call is a call of a stateful function, like average(payload.temp, 10).
@@ -68,6 +70,8 @@ type call struct {
 	isHeld bool          // it is a call to held
 	fresh  func() callState
 	site   *site
+
+	alternatives []alternative // of the condition of lasts or held, if it has several
 
 	uses, numericUses int // how often the expressions use it: in total, and as an operand of numericOperators
 }
@@ -116,6 +120,9 @@ func (c *compiler) call(n *ast.CallNode, function string) (err error) {
 		}
 		cl.args, cl.atEnd = append(cl.args, arg), cl.atEnd || arg.atEnd
 	}
+	if (function == "lasts" || cl.isHeld) && len(disjuncts(n.Arguments[0])) > 1 {
+		cl.alternatives = c.alternativesOf(n.Arguments[0])
+	}
 	cl.site = &site{option: c.option, source: c.source, node: n, operands: n.Arguments, fields: c.fields}
 	cl.slot = c.name(cl.name, f.gives, cl.atEnd)
 	c.calls = append(c.calls, cl)
@@ -138,6 +145,7 @@ func (c *call) evaluate(m callState, in *evalContext, again bool) (any, error) {
 			return nil, c.site.fail(err)
 		}
 	}
+	s.met, s.open = weigh(c.alternatives, in)
 	v, err := m.observe(s)
 	if err != nil {
 		return nil, c.site.fail(err, s.values[:len(c.args)]...)

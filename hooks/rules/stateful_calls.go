@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
@@ -164,6 +165,7 @@ func period(argument any) (time.Duration, bool) {
 type lasts struct {
 	atLeast time.Duration
 	Since   time.Time // zero while the value is not true
+	Causes  []string  `json:",omitempty"` // the alternatives that keep it true; any, if none is known
 }
 
 var errLasts = errors.New(`expected a condition and a duration such as "10m"`)
@@ -179,10 +181,19 @@ func newLasts(constants []any) (func() callState, error) {
 func (l *lasts) observe(s observation) (any, error) { return l.has(s), nil }
 
 func (l *lasts) has(s observation) bool {
-	switch v := s.values[0]; {
+	v := s.values[0]
+	if len(s.met)+len(s.open) > 0 {
+		isNoCause := func(name string) bool {
+			return l.Since.IsZero() || len(l.Causes) > 0 && !slices.Contains(l.Causes, name)
+		}
+		if l.Causes = append(slices.DeleteFunc(s.open, isNoCause), s.met...); v == nil {
+			v = len(l.Causes) > 0
+		}
+	}
+	switch {
 	case v == nil:
 	case v != true:
-		l.Since = time.Time{}
+		l.Since, l.Causes = time.Time{}, nil
 	case l.Since.IsZero():
 		l.Since = s.at
 	}

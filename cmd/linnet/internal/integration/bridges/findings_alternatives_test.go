@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -14,10 +15,12 @@ import (
 // The promise: whichever fields the messages have, the alarm is active exactly if the last value of some field is too high.
 func TestAlarmFollowsEachAlternativeInRandomHistories(t *testing.T) {
 	t.Parallel()
-	for _, seed := range need.Seeds(t, 3, 8, 1000) {
+	const tooHigh = "payload.a > 8 || payload.b > 8 or payload.c > 8"
+	conditions := []string{tooHigh, `topic != "test" && (` + tooHigh + ")"}
+	for _, seed := range need.Seeds(t, 6, 12, 1000) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r, s := rand.New(rand.NewPCG(seed, 1)), newAlarmSite(t, alarmRule("when: payload.a > 8 || payload.b > 8 or payload.c > 8", "auto"))
+				r, s := rand.New(rand.NewPCG(seed, 1)), newAlarmSite(t, alarmRule("when: "+conditions[seed%2], "auto"))
 				last, sent := make([]int, 1+seed%3), []string{} // some devices lack fields altogether
 				for range 50 {
 					var fields []string
@@ -38,6 +41,25 @@ func TestAlarmFollowsEachAlternativeInRandomHistories(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestHeldAlarmEndsWithItsAlternative(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newAlarmSite(t, alarmRule(`when: 'held(payload.a > 8 || payload.b > 8, "1m")'`, "auto"))
+		for i, step := range []struct {
+			payloads string
+			isActive bool
+		}{{`{"a":9} {"a":1}`, false}, {`{"a":9} {"b":1}`, true}, {`{"b":2}`, true}, {`{"a":1}`, false}} {
+			for payload := range strings.FieldsSeq(step.payloads) {
+				s.publish("t", payload)
+			}
+			<-time.After(2 * time.Minute)
+			if s.restart(); (len(s.active()) > 0) != step.isActive {
+				t.Errorf("after step %d: %v", i, s.active())
+			}
+		}
+	})
 }
 
 func TestOmittedFieldResolvesAlarmOnceTheFieldsHaveArrivedTogether(t *testing.T) {
