@@ -231,13 +231,16 @@ func (a *Access) recheckAndEndSessions(recheck func()) {
 // startOwners completes the deletions that a crash has interrupted, and finds the users that have left a file meanwhile.
 func (a *policy) startOwners() {
 	err := a.owners.load()
-	deleted := a.owners.selected(func(_ owner, r *ownerRecord) bool { return r.isDeleted() })
-	for o, r := range deleted {
+	isDeleted := func(_ owner, r *ownerRecord) bool { return r.isDeleted() }
+	for o, r := range a.owners.selected(isDeleted) {
 		if u, _ := a.databaseUser(o.name); u != nil && u.Version == r.Version { // the deletion was never committed
 			a.owners.swap(o, r, nil)
 		}
 	}
-	err = errors.Join(err, a.endSessions(deleted))
+	removed := &ownerRecord{Removed: true}
+	if !a.hasUserFiles() { // the user cannot return
+		removed.Version = math.MaxUint64
+	}
 	findsRemoved := a.Migrated.IsUpgrade && a.listsAllUsers() // release 0.8 kept the sessions of removed users
 	if a.hasUserFiles() || findsRemoved {                     // the store may have been full, or be from a release without these records
 		err = errors.Join(err, a.eachSession(mqtt.SessionQuery{}, func(o owner, _ *mqtt.SessionInfo) {
@@ -247,10 +250,11 @@ func (a *policy) startOwners() {
 			if hash, found := a.hashInFiles(o); found {
 				a.owners.swap(o, nil, &ownerRecord{Hash: hash})
 			} else if findsRemoved && a.isUnlisted(o.name) {
-				a.owners.swap(o, nil, &ownerRecord{Removed: true})
+				a.owners.swap(o, nil, removed)
 			}
 		}))
 	}
+	err = errors.Join(err, a.endSessions(a.owners.selected(isDeleted)))
 	a.checkFileUsers(func(owner, *ownerRecord) bool { return true })
 	a.retryAfter(errors.Join(err, a.owners.save()))
 }

@@ -32,6 +32,7 @@ type tenure struct {
 	backend, password string // of the current joe; backend is "" if there is none
 	session           string // "his" if he has one, "former" if an earlier joe's may exist, or ""
 	people            int
+	databaseOnly      bool // there is no password file
 	isUpgrade         bool // release 0.8 has served before the next start
 }
 
@@ -44,6 +45,9 @@ func (h *tenure) check(err error) {
 
 func (h *tenure) start() {
 	text := "data_dir: DIR\nlisteners: [{id: memory}]\naccess: {user_database: true, password_file: DIR/users, order: {otherwise: allow}}"
+	if h.databaseOnly {
+		text = strings.Replace(text, "password_file: DIR/users, ", "", 1)
+	}
 	cfg, err := config.Parse("linnet.yaml", []byte(strings.ReplaceAll(text, "DIR", h.dir)))
 	h.check(err)
 	server := mqtt.New(h.disk.Options(h.t))
@@ -158,7 +162,9 @@ func (h *tenure) removeUnderEarlierRelease() {
 func (h *tenure) play(event string) error {
 	switch h.backend + ": " + event {
 	case ": file", ": database":
-		h.backend = event
+		if h.backend = event; h.databaseOnly {
+			h.backend = "database"
+		}
 		h.setPassword()
 	case "file: connect", "database: connect":
 		return h.connect()
@@ -234,7 +240,7 @@ func TestSessionsEndWithTheirUser(t *testing.T) {
 	}
 	for _, seed := range need.Seeds(t, 5, 30, 1000) {
 		synctest.Test(t, func(t *testing.T) {
-			h := &tenure{t: t, dir: t.TempDir(), disk: bridgetest.NewDisk()}
+			h := &tenure{t: t, dir: t.TempDir(), disk: bridgetest.NewDisk(), databaseOnly: seed%3 == 2}
 			h.check(os.WriteFile(filepath.Join(h.dir, "users"), []byte("fay:"+fileHash+"\n"), 0o600))
 			h.start()
 			defer h.stop()
