@@ -28,6 +28,7 @@ func TestMySQLComparesNamesExactly(t *testing.T) {
 		{query + "name IN (${username})", []string{"bob"}, []string{"BOB"}},
 		{query + "name LIKE ${username}", []string{"bob"}, []string{"BOB", "b%"}},
 		{query + "${username} = name LIMIT 1", []string{"bob"}, []string{"BOB"}},
+		{query + "${username} IN (secret, `name`) LIMIT 1", []string{"bob"}, []string{"BOB"}},
 		{query + "${username} = BINARY name", []string{"bob"}, []string{"BOB"}},
 		{query + "${username} = LOWER(name)", []string{"bob", "BOB"}, nil},
 		{query + "name = ${username} COLLATE utf8mb4_general_ci", []string{"bob", "BOB"}, nil},
