@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/clientcert"
@@ -65,7 +64,7 @@ func (a *policy) checkMethod(p *principal) error {
 	cert, from := p.request.Certificate, p.user.CertificatesFrom
 	olderThanUser := p.Method == byCertificate && cert != nil && !from.IsZero() && clientcert.Issued(cert).Before(from)
 	if olderThanUser && !p.hasDeviceCertificate() && !a.sharesOperatorName(p) { // this user lists its device certificates
-		return refuse("the certificate dates from before %s, when user %.200q was added; issue a new one, or set the user's login_method to any", from.Format(time.RFC3339), p.Name)
+		return refuseOlder(cert, from, fmt.Sprintf("user %.200q was added", p.Name))
 	}
 	if p.Method == byCertificate && p.listener.TLS.RequireUser && !p.user.Exists {
 		return refuse("the user database has no user %.200q, and the listener has tls.require_user", p.Name)

@@ -2,6 +2,8 @@ package access
 
 import (
 	"context"
+	"crypto/x509"
+	"fmt"
 	"strings"
 	"time"
 
@@ -68,9 +70,17 @@ func (a *policy) checkDeletedUser(p *principal) error {
 		case !p.user.Exists:
 			return refuse("user %.200q was deleted; to accept its certificate, add it again with the login_method any", p.Name)
 		case cert != nil && clientcert.Issued(cert).Before(d.At):
-			return refuse("the certificate dates from before %s, when an earlier user %.200q was deleted; issue a new one, or set the user's login_method to any",
-				d.At.Format(time.RFC3339), p.Name)
+			return refuseOlder(cert, d.At, fmt.Sprintf("an earlier user %.200q was deleted", p.Name))
 		}
 	}
 	return nil
+}
+
+// refuseOlder refuses a certificate that is older than an event. A name from a proxy has no date, so a new certificate would not help.
+func refuseOlder(cert *x509.Certificate, at time.Time, event string) error {
+	subject, fix := "the certificate", "issue a new one"
+	if cert.Raw == nil {
+		subject, fix = "the proxy does not say whether the certificate", "pass TLS through to the broker"
+	}
+	return refuse("%s dates from before %s, when %s; %s, or set the user's login_method to any", subject, at.Format(time.RFC3339), event, fix)
 }

@@ -219,6 +219,7 @@ func (b *broker) connect(d *device, l mqtt.Listener, username string) *mqtttest.
 // modelUser is what the promise in the package's documentation depends on.
 type modelUser struct {
 	exists, disabled bool
+	reused           bool // an earlier user with the name was deleted, and may have a certificate from the proxy's CA
 	serials          []string
 	issued           []string // also to earlier users with the name
 	deleted          []string // those that only a deletion has revoked
@@ -257,7 +258,7 @@ func (h *history) play(r *rand.Rand, event string) {
 		u.exists, u.disabled = true, false
 	case "delete":
 		expect(u.exists, "DELETE /user-database/users/"+name, "", nil)
-		u = modelUser{issued: u.issued, deleted: slices.Concat(u.deleted, u.serials)}
+		u = modelUser{reused: u.exists || u.reused, issued: u.issued, deleted: slices.Concat(u.deleted, u.serials)}
 	case "issue":
 		d := &device{clients: map[string]*mqtttest.Client{}}
 		if expect(u.exists, "POST /certificates", `{"username":"`+name+`"}`, &d.IssuedCertificate); u.exists {
@@ -317,7 +318,7 @@ func (h *history) verify() {
 		for _, l := range h.server.Listeners() {
 			valid := slices.Contains(u.serials, d.Serial) && !u.disabled
 			if l.ID() == "proxied" {
-				valid = u.exists && !u.disabled && len(u.serials) == len(u.issued)
+				valid = u.exists && !u.disabled && !u.reused && len(u.serials) == len(u.issued)
 			}
 			if c := d.clients[l.ID()]; c != nil && valid {
 				c.Ping()
@@ -450,6 +451,23 @@ func TestRevokingALostCertificateAppliesBehindAProxy(t *testing.T) {
 		h.play(rand.New(rand.NewPCG(0, 0)), event) // always the same user
 		h.verify()
 	}
+}
+
+func TestReusedNameBehindAProxyNeedsALoginMethod(t *testing.T) {
+	t.Parallel()
+	h := &history{t: t, disk: bridgetest.NewDisk(), users: map[string]modelUser{}, listeners: ownListener + proxiedListener}
+	h.start(h.listeners)
+	defer func() { h.stop() }()
+	for _, event := range []string{"import", "issue", "delete", "import", "readmit"} {
+		h.play(rand.New(rand.NewPCG(0, 0)), event) // always the same user
+		h.verify()
+	}
+	name := h.devices[0].Username
+	h.must("PUT /user-database/users/"+name, strings.Replace(userJSON(name, false), "{", `{"login_method":"any",`, 1), nil)
+	u := h.users[name]
+	u.reused = false
+	h.users[name] = u
+	h.verify()
 }
 
 func TestDeletionDoesNotHideARevocation(t *testing.T) {

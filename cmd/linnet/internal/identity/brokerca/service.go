@@ -5,7 +5,8 @@
 // and a revocation returns once the user's clients have been checked. The package promises:
 //
 //  1. No wrong client is admitted. Where a proxy forwards only the name, that name is refused while any of its unexpired
-//     certificates is not listed. A tenant reaches only its own users and certificates.
+//     certificates is not listed, and after a deletion until its user has the login method any. A tenant reaches only its
+//     own users and certificates.
 //  2. Nothing happens unasked. Only a readmission lists a certificate again, or the restore of a backup that lists it.
 //  3. Others are served meanwhile. No login waits for a write, and an expired CA does not stop the broker.
 //  4. The owner can undo a mistake from the broker alone: every unexpired certificate of the CA can be readmitted.
