@@ -177,9 +177,9 @@ func TestIndexChurn(t *testing.T) {
 }
 
 // TestIndexReleases checks that what was deleted is garbage, though much else
-// stays in the Index.
-func TestIndexReleases(t *testing.T) {
-	t.Parallel()
+// stays in the Index. It runs alone: the collector scans the frame of a
+// preempted goroutine conservatively, so another test can keep garbage alive.
+func TestIndexReleases(t *testing.T) { //nolint:paralleltest // see above
 	type session [64]byte
 	var idx Index[*session, *session]
 	keep := new(session)
@@ -285,8 +285,7 @@ func TestIndexManyPlus(t *testing.T) {
 
 // TestIndexCopiesStrings checks that neither a filter nor the label of a node
 // that was split is kept in memory by the pieces that stay.
-func TestIndexCopiesStrings(t *testing.T) {
-	t.Parallel()
+func TestIndexCopiesStrings(t *testing.T) { //nolint:paralleltest // see TestIndexReleases
 	var idx Index[int, int]
 	long := strings.Repeat("long/", 1000) + "end"
 	filter := weak.Make(unsafe.StringData(long))
