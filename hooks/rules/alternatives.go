@@ -14,7 +14,7 @@ import (
 // AlternativesObserver is an Observer that follows each alternative of a When such as payload.a > 8 || payload.b > 8, for
 // devices that omit some of its fields. An alternative is named after the fields that it reads, so it keeps its name when
 // its threshold is edited. Open alternatives are those that a message does not decide. It requires
-// Options.SkipMissingFields, and a rule without calls. Those of lasts and held follow the alternatives themselves.
+// Options.SkipMissingFields, and a rule without stateful calls.
 type AlternativesObserver interface {
 	Observer
 	// MetBy replaces Met, and also reports the alternatives that are true.

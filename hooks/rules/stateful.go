@@ -145,7 +145,9 @@ func (c *call) evaluate(m callState, in *evalContext, again bool) (any, error) {
 			return nil, c.site.fail(err)
 		}
 	}
-	s.met, s.open = weigh(c.alternatives, in)
+	if s.values[0] != false { // a false condition has no causes
+		s.met, s.open = weigh(c.alternatives, in)
+	}
 	v, err := m.observe(s)
 	if err != nil {
 		return nil, c.site.fail(err, s.values[:len(c.args)]...)

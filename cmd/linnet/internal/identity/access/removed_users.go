@@ -238,7 +238,7 @@ func (a *policy) startOwners() {
 		}
 	}
 	removed := &ownerRecord{Removed: true}
-	if !a.hasUserFiles() { // the user cannot return
+	if !a.hasUserFiles() { // only a file's user has a returnPeriod, so this counts as a deletion
 		removed.Version = math.MaxUint64
 	}
 	findsRemoved := a.Migrated.IsUpgrade && a.listsAllUsers() // release 0.8 kept the sessions of removed users
