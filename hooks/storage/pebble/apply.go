@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
-// Apply implements kv.KV.
+// Apply implements kv.KV. It also allows concurrent callers, which take turns.
 func (s *Store) Apply(b *kv.Batch, durable bool) error {
 	if err := b.Err(); err != nil {
 		return err
@@ -19,6 +19,9 @@ func (s *Store) Apply(b *kv.Batch, durable bool) error {
 	defer s.gate.Leave()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := s.fence.err(); err != nil { // the previous caller has failed, and left no batch
+		return err
+	}
 	if !s.opts.Replica {
 		if err := s.space.Refuse(b); err != nil {
 			return err

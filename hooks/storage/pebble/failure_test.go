@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -158,6 +159,34 @@ func TestFailedStore(t *testing.T) {
 			}
 			mustClose(t, again)
 		})
+	}
+}
+
+// Raft writes its log from several goroutines, so calls may be waiting for the one that fails.
+func TestFailureWhileOthersWait(t *testing.T) {
+	t.Parallel()
+	for range 20 {
+		b := &breaker{err: syscall.EIO, stays: true}
+		b.left.Store(1 << 40)
+		store, err := pebble.Open(pebble.Options{Dir: dir, FS: errorfs.Wrap(vfs.NewMem(), b), MemTableSize: 64 << 10})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.left.Store(50)
+		var writers sync.WaitGroup
+		for i := range 8 {
+			writers.Go(func() {
+				var err error
+				for err == nil {
+					err = store.Apply(put(key(i), "v"), true)
+				}
+				if !errors.Is(err, kv.ErrFailed) || !errors.Is(err, syscall.EIO) {
+					t.Errorf("Apply = %v, want ErrFailed and the cause", err)
+				}
+			})
+		}
+		writers.Wait()
+		mustClose(t, store)
 	}
 }
 
