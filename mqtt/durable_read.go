@@ -155,8 +155,12 @@ func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 	}
 	d := s.restoreDelivery(sd)
 	b.subtractLoaded(d.msg.size(), ref.Total)
-	b.loaded.append(d)
 	s.countQueued(1, d)
+	if sd.Body.ExpiresAt == alreadyExpired && b.sentEarlier(&d) { // its PUBREL must precede its replacement
+		s.dropDurable(d, DropExpired)
+		return true
+	}
+	b.loaded.append(d)
 	return true
 }
 

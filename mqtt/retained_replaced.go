@@ -7,7 +7,8 @@ import "slices"
 //
 // Once the line has passed a download, an old value could follow a new one. So the download releases what it holds, and
 // leaves out the replaced topics from then on. It also does so when the connection ends, so that offline sessions hold nothing.
-// A restart drops an old value that is in a stored queue; see sendRetainedDurable.
+// A restart drops an old value that is in a stored queue; see sendRetainedDurable. At QoS 2 it sends the PUBREL as soon as it has
+// read the value, because some clients deliver a message only then.
 
 // replacedValues has the old values that one download holds. Its session uses it under session.mu and a read lock of
 // retained.mu, and publishers under the write lock.

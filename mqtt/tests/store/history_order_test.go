@@ -32,10 +32,13 @@ import (
 //     an interruption may have lost during a download follows that download.
 //   - That includes a burst of QoS 0 messages that exceeds the outbound buffer. If it exceeds the queue too, only QoS 0
 //     messages are lost.
-//   - A QoS 2 message arrives once.
+//   - A QoS 2 message arrives once. A client may deliver it at its PUBREL, so no older value is released after the true one.
 func TestOrderHistories(t *testing.T) {
 	t.Parallel()
-	rare := []uint64{1293, 3468} // a download follows one whose last commits have failed
+	rare := []uint64{
+		1293, 3468, // a download follows one whose last commits have failed
+		4762, // a replaced QoS 2 value is in flight at a kill
+	}
 	for _, seed := range append(need.Seeds(t, 40, 120, 5000), rare...) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -68,11 +71,12 @@ type orderHistory struct {
 	receiveMaximum uint16
 	unacknowledged []*packets.Publish // in the order of their arrival
 	resends        []uint16           // the packet identifiers that are expected next
-	received       map[uint16]bool    // the QoS 2 flows that await PUBREL
+	received       map[uint16]int     // the QoS 2 messages that await PUBREL
 
 	messages  []orderedMessage
 	retained  map[string]int // by topic: the number of its value
 	newest    map[string]int // by topic: the highest number that has arrived among its retained messages
+	released  map[string]int // by topic: the last of its retained messages that has had its PUBREL
 	filters   map[string]*download
 	downloads []*download // by Subscription Identifier, minus 1
 
@@ -91,6 +95,7 @@ type orderedMessage struct {
 	expected bool // it has matched a subscription
 	copies   int  // how often it has arrived without RETAIN
 	seen     bool
+	released bool
 }
 
 // download is the retained messages that one SUBSCRIBE has requested.
@@ -109,7 +114,7 @@ const smallQueue = 16
 func newOrderHistory(t *testing.T, seed uint64) *orderHistory {
 	h := &orderHistory{
 		t: t, random: rand.New(rand.NewPCG(seed, 3)), options: testkit.QuietOptions(), messages: make([]orderedMessage, 1),
-		received: map[uint16]bool{}, retained: map[string]int{}, newest: map[string]int{}, filters: map[string]*download{},
+		received: map[uint16]int{}, retained: map[string]int{}, newest: map[string]int{}, released: map[string]int{}, filters: map[string]*download{},
 	}
 	h.topics = 1 + h.random.IntN([]int{5, 30, 200}[h.random.IntN(3)])
 	h.receiveMaximum = []uint16{1, 2, 5, 50}[h.random.IntN(4)]
@@ -329,14 +334,22 @@ func (h *orderHistory) receive() {
 		for _, pk := range arrived {
 			switch pk := pk.(type) {
 			case *packets.Pubrel:
-				delete(h.received, pk.PacketID)
-				h.send(&packets.Pubcomp{PacketID: pk.PacketID})
+				h.release(pk.PacketID)
 			case *packets.Publish:
 				h.handle(pk)
 			}
 		}
 		busy = len(arrived) > 0
 	}
+}
+
+func (h *orderHistory) release(id uint16) {
+	if n := h.received[id]; h.messages[n].retain {
+		h.log("  released %d", n)
+		h.messages[n].released, h.released[h.messages[n].topic] = true, n
+	}
+	delete(h.received, id)
+	h.send(&packets.Pubcomp{PacketID: id})
 }
 
 func (h *orderHistory) handle(pk *packets.Publish) {
@@ -350,11 +363,11 @@ func (h *orderHistory) handle(pk *packets.Publish) {
 	} else if i == 0 {
 		h.resends = h.resends[1:]
 	}
-	if pk.QoS == 2 && h.received[pk.PacketID] {
+	if pk.QoS == 2 && h.received[pk.PacketID] != 0 {
 		return
 	}
 	if pk.QoS == 2 {
-		h.received[pk.PacketID] = true
+		h.received[pk.PacketID] = n
 	}
 	h.checkDelay(pk)
 	m := &h.messages[n]
@@ -411,6 +424,11 @@ func (h *orderHistory) finish() {
 		}
 		if m.qos == 2 && m.copies > 1 {
 			h.fail("message %d arrived %d times", n, m.copies)
+		}
+	}
+	for topic, n := range h.retained {
+		if h.messages[n].released && h.released[topic] != n {
+			h.fail("%s: %d was released after %d", topic, h.released[topic], n)
 		}
 	}
 	for _, d := range h.downloads {

@@ -131,6 +131,41 @@ func TestInterruptedDownloadEndsWithTheCurrentValue(t *testing.T) {
 	}
 }
 
+// The old value has a higher sequence number than its replacement. A client that has it may deliver it at its PUBREL, and
+// one that lacks it must not get it.
+func TestReplacedValueIsReleasedFirstAfterARestart(t *testing.T) {
+	t.Parallel()
+	for _, crash := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			sc := testkit.NewScenario(t, packets.V5)
+			sc.Retain("t/a", "first", 1)
+			sc.Retain("t/b", "old", 2)
+			d := sc.ConnectLimited("d", 1)
+			d.Subscribe("t/#", 2)
+			first := mqtttest.Expect[*packets.Publish](d)
+			sc.Retain("t/b", "new", 2)
+			sc.MustPublish("t/command", "open", 2)
+			d.Send(&packets.Puback{PacketID: first.PacketID})
+			old := testkit.ExpectPublish(t, d, "old")
+			testkit.Advance(time.Second) // the PUBACK is stored
+			if crash {
+				sc.Crash()
+			} else {
+				testkit.LoseConnection(d)
+				sc.StopServer()
+				sc.StartServer()
+			}
+			d = sc.ConnectLimited("d", 1)
+			if id := mqtttest.Expect[*packets.Pubrel](d).PacketID; id != old.PacketID {
+				t.Fatalf("PUBREL %d, want %d", id, old.PacketID)
+			}
+			d.Send(&packets.Pubcomp{PacketID: old.PacketID})
+			testkit.ExpectMessages(t, d, "new", "open")
+			sc.ExpectNothingLeft()
+		})
+	}
+}
+
 // BenchmarkStoredDownload sends 20,000 retained messages to a durable session, with a store in memory.
 func BenchmarkStoredDownload(b *testing.B) {
 	const count = 20_000
