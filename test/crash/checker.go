@@ -112,7 +112,7 @@ func Check(events []Event) []Violation {
 //     connection was lost. Its order is not checked. It must have arrived by the first Drained event.
 //   - A message that a session received and did not acknowledge is resent on its next connection, before the
 //     client's Waited or Drained event. After a crash, a QoS 1 message that was published again may first wait
-//     for room in the client's window.
+//     for room in the client's window, and a retained QoS 2 message that was outdated when it arrived gets only its PUBREL.
 //   - A Will Message is published after its client's Died event, and otherwise only after OfflineTooLong. It
 //     may be repeated once after a crash.
 //   - All clients of a crowd reconnect in time; a NotReconnected event is a violation.
@@ -147,7 +147,7 @@ func (c *Checker) Add(e Event) {
 	case MessageReceived:
 		c.received(&e)
 	case PubrelReceived:
-		delete(c.session(e.Client).unreleased, e.ID)
+		c.released(&e)
 	case RetainedAsked, RetainedReceived, RetainedEnd:
 		c.readRetained(&e)
 	case Died:

@@ -49,7 +49,7 @@ func (c *Checker) received(e *Event) {
 // retransmission.
 func (c *Checker) repeated(s *session, e *Event) bool {
 	had, known := s.unreleased[e.ID]
-	s.unreleased[e.ID] = unreleased{Message: e.Message}
+	s.unreleased[e.ID] = unreleased{Message: e.Message, replaced: c.replacedAt(e)}
 	switch {
 	case !known, had.over && had.Message != e.Message:
 		return false

@@ -15,6 +15,9 @@ import (
 // reaches the disk, its publisher resends it, and that copy is acknowledged and joins the end of the queue. A
 // crash leaves only the queued copy, which a client that acknowledges nothing may have no room for. The
 // message then stays owed until there is room, at the latest until the client's Drained event.
+//
+// In one case, a PUBREL takes the place of the resend. A new subscription's retained QoS 2 message may have been replaced
+// before it was sent. A restart does not resend it, since a client that has missed it would get it after its replacement.
 
 // trackUnacked records a delivery that needs an acknowledgment. Shared messages are excluded, since they may
 // be reassigned.
@@ -60,6 +63,24 @@ func (c *Checker) connectionEnded(s *session) {
 		}
 	}
 	clear(s.unacked)
+}
+
+// replacedAt returns when the topic of a retained delivery was sent its next message, or 0 if it has none yet.
+func (c *Checker) replacedAt(e *Event) int {
+	all := c.retained[e.Topic]
+	if i := slices.Index(all, c.messages[e.Message]); e.Retain && i >= 0 && i+1 < len(all) {
+		return all[i+1].sent
+	}
+	return 0
+}
+
+// released handles a PUBREL from the broker.
+func (c *Checker) released(e *Event) {
+	s := c.session(e.Client)
+	if had := s.unreleased[e.ID]; had.replaced != 0 && had.replaced < c.started {
+		delete(s.owed, had.Message)
+	}
+	delete(s.unreleased, e.ID)
 }
 
 // outdated reports whether a retained message need not be resent: the broker that sent it has crashed, and

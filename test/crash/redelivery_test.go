@@ -74,3 +74,28 @@ func TestRedeliveryWithAnUncertainSubscription(t *testing.T) {
 		}
 	}
 }
+
+// A PUBREL takes the place of a resend only after a restart, and only for a retained message that was outdated when it arrived.
+func TestReleaseOfAReplacedValue(t *testing.T) {
+	t.Parallel()
+	old, replacement, download := kept(1, false, true), kept(2, false, false), gotRetained(1, 2)
+	reconnect := slices.Concat(ended("s"), back(true))
+	crash := slices.Concat(restarted(), reconnect)
+	for name, tt := range map[string]struct {
+		history   []Event
+		forgotten bool
+	}{
+		"released":       {slices.Concat(old, replacement, download, crash, released(1)), false},
+		"not released":   {slices.Concat(old, replacement, download, crash), true},
+		"no crash":       {slices.Concat(old, replacement, download, reconnect, released(1)), true},
+		"replaced later": {slices.Concat(old, download, replacement, crash, released(1)), true},
+		"not replaced":   {slices.Concat(old, download, crash, released(1)), true},
+		"live message": {slices.Concat(
+			old, replacement, with(func(e *Event) { e.Retain = false }, gotRetained(1, 2)), crash, released(1)), true},
+	} {
+		found := Check(slices.Concat(connected("s", true, true, false), tt.history, drained()))
+		if isForgotten := slices.ContainsFunc(found, func(v Violation) bool { return v.Rule == Forgotten }); isForgotten != tt.forgotten {
+			t.Errorf("%s: found %v", name, found)
+		}
+	}
+}

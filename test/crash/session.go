@@ -45,7 +45,8 @@ type session struct {
 // unreleased is the QoS 2 message that a packet identifier is in use for.
 type unreleased struct {
 	Message
-	over bool // its session may have ended, and a new one may use the identifier
+	over     bool // its session may have ended, and a new one may use the identifier
+	replaced int  // for a retained message that was already outdated when it arrived: when its topic's next one was sent
 }
 
 // delivery is the sequence number and QoS of a message's first delivery.
