@@ -65,7 +65,7 @@ func (c *Checker) connectionEnded(s *session) {
 	clear(s.unacked)
 }
 
-// replacedAt returns when the topic of a retained delivery was sent its next message, or 0 if it has none yet.
+// replacedAt returns when the replacement of a retained delivery was published, or 0 if there is none yet.
 func (c *Checker) replacedAt(e *Event) int {
 	all := c.retained[e.Topic]
 	if i := slices.Index(all, c.messages[e.Message]); e.Retain && i >= 0 && i+1 < len(all) {

@@ -46,7 +46,7 @@ type session struct {
 type unreleased struct {
 	Message
 	over     bool // its session may have ended, and a new one may use the identifier
-	replaced int  // for a retained message that was already outdated when it arrived: when its topic's next one was sent
+	replaced int  // see Checker.replacedAt
 }
 
 // delivery is the sequence number and QoS of a message's first delivery.
