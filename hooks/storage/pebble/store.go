@@ -218,6 +218,9 @@ func bounds(from, to []byte) *pebble.IterOptions {
 // enter lets a reader in unless the store is closed or has failed.
 func (s *Store) enter() error { return s.gate.EnterUnless(s.fence.err) }
 
+// Err returns why the store has failed, or nil. That may happen between calls, as in a compaction.
+func (s *Store) Err() error { return s.fence.err() }
+
 // Close implements kv.KV. A store that has failed is abandoned rather than
 // closed: nothing more is written, and the lock is released when calls in
 // progress have returned from the operating system.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -30,10 +31,10 @@ func (n *Node) checkDisk() {
 	}
 }
 
-// watchDiskSpace periodically checks whether there is still space for deletions, until the Node is closed.
-// The check also makes the replica release the space that it reserved for them. It has its own goroutine
+// watchStores periodically checks whether a store has failed, and whether there is still space for deletions, until the
+// Node is closed. The latter also makes the replica release the space that it reserved for them. It has its own goroutine
 // because the call blocks behind a write on a slow disk.
-func (n *Node) watchDiskSpace() {
+func (n *Node) watchStores() {
 	var nothing kv.Batch                     // empty, because a deletion would trigger a compaction
 	tick := time.NewTicker(n.pollInterval()) // fires together with the node's other tickers, which saves wakeups
 	defer tick.Stop()
@@ -42,6 +43,9 @@ func (n *Node) watchDiskSpace() {
 		case <-tick.C:
 		case <-n.stop:
 			return
+		}
+		if err := cmp.Or(n.db.Err(), n.state.current().Err()); err != nil { // an idle node would not notice
+			n.fail(err)
 		}
 		n.diskExhausted.Store(errors.Is(n.state.current().Room(&nothing), kv.ErrNoSpace))
 		if n.diskExhausted.Load() || slices.ContainsFunc(n.allPeers(), (*peer).isExhausted) {

@@ -3,17 +3,14 @@ package cluster
 import (
 	"errors"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -350,25 +347,11 @@ func TestSplitBrainErrorsGiveARemedy(t *testing.T) {
 	}
 }
 
-// failingDisk takes some writes to the log more, and no others.
-type failingDisk struct{ takes atomic.Int64 }
-
-func (*failingDisk) String() string { return "failing disk" }
-
-func (d *failingDisk) MaybeError(op errorfs.Op) error {
-	if filepath.Base(filepath.Dir(op.Path)) == logDir && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && d.takes.Add(-1) < 0 {
-		return syserr.ENOSPC
-	}
-	return nil
-}
-
 // Wherever Force fails, the machine is as it was or goes on alone, and the others will know. What goes on
 // alone is not forced again: it would give way to another one that was forced once.
 func TestForceFails(t *testing.T) {
 	t.Parallel()
-	disk := new(failingDisk)
-	const all = 1 << 40
-	disk.takes.Store(all)
+	disk := newFailingDisk(logDir)
 	g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
 		quick(i, o)
 		if i == 0 {
@@ -381,8 +364,8 @@ func TestForceFails(t *testing.T) {
 	g.stop(0, 1, 2)
 	o, err := g.opts[0].withDefaults()
 	for takes := int64(0); !errors.Is(err, errAlone); takes++ {
-		err = Force(t.Context(), o, func(ForcePreview) error { disk.takes.Store(takes); return nil })
-		disk.takes.Store(all)
+		err = Force(t.Context(), o, func(ForcePreview) error { disk.left.Store(takes); return nil })
+		disk.repair()
 		n := &Node{opts: o}
 		if err := n.openFiles(); err != nil {
 			t.Fatal(err)

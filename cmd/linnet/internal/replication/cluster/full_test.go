@@ -236,7 +236,7 @@ func TestNoSpaceAtAll(t *testing.T) {
 		return errors.Is(g.nodes[full].Status().Err, syserr.ENOSPC)
 	})
 	g.write("meanwhile", 10)
-	_ = g.nodes[full].Close() // what fails has been said
+	g.stopFailed(full)
 	disks[full].Store(false)
 	g.start(full)
 	eventually(t, "what the machine missed", func() bool {

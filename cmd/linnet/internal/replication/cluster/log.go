@@ -30,10 +30,8 @@ const entryHeader = 9
 type logStore struct {
 	db *pebble.Store
 
-	// failed is called with the reason when the log becomes unusable. Raft panics on some of
-	// these errors, so once running is set, its goroutine ends here first.
-	failed  func(error)
-	running atomic.Bool
+	failed  func(error)     // called with the reason when the log becomes unusable
+	running atomic.Bool     // Raft has started; see abort
 	stop    <-chan struct{} // closed to stop waiting for disk space
 	writes  slowness.Meter
 
@@ -96,7 +94,7 @@ func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 		err = fmt.Errorf("the entry is truncated (%d bytes)", len(value))
 	}
 	if err != nil {
-		return s.fail(fmt.Errorf("read log entry %d: %w", index, err))
+		return s.abort(fmt.Errorf("read log entry %d: %w", index, err))
 	}
 	*entry = raft.Log{
 		Index: index, Term: binary.BigEndian.Uint64(value), Type: raft.LogType(value[entryHeader-1]), Data: value[entryHeader:],
@@ -114,7 +112,7 @@ func (s *logStore) lastOfSnapshot(index uint64, entry *raft.Log) error {
 	}
 	meta, err := (&snapshots{log: s}).last()
 	if err != nil {
-		return s.fail(fmt.Errorf("read the snapshot's metadata: %w", err))
+		return s.abort(fmt.Errorf("read the snapshot's metadata: %w", err))
 	}
 	if meta == nil || meta.Index != index {
 		return raft.ErrLogNotFound
@@ -190,7 +188,12 @@ func (s *logStore) wasTruncated() bool {
 }
 
 // Set stores a metadata value.
-func (s *logStore) Set(name, value []byte) error { return s.setWith(new(kv.Batch), name, value) }
+func (s *logStore) Set(name, value []byte) error {
+	if err := s.setWith(new(kv.Batch), name, value); err != nil {
+		return s.abort(err)
+	}
+	return nil
+}
 
 // setWith stores a metadata value atomically with b. If the disk is full it waits for space, which suspends
 // this node's participation.
@@ -201,7 +204,7 @@ func (s *logStore) setWith(b *kv.Batch, name, value []byte) error {
 		err = s.apply(b)
 	}
 	if err != nil {
-		return s.fail(fmt.Errorf("write Raft metadata %s: %w", name, err))
+		return fmt.Errorf("write Raft metadata %s: %w", name, err)
 	}
 	return nil
 }
@@ -296,7 +299,9 @@ func (s *logStore) write(change func() error) error {
 	return err
 }
 
-func (s *logStore) fail(err error) error {
+// abort reports an error on which Raft would panic, and ends Raft's goroutine instead. That leaves its futures
+// unanswered (see Node.await), so any other error must be returned.
+func (s *logStore) abort(err error) error {
 	s.failed(err)
 	if s.running.Load() {
 		runtime.Goexit()

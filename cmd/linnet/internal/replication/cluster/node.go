@@ -35,6 +35,8 @@ type Node struct {
 	grant  leaseGrant
 	edges  edgeTable
 
+	shutdown func() raft.Future // Raft's Shutdown, of which only the first future waits for its goroutines
+
 	reconfiguring sync.Mutex // see reconfigure
 	snapshotting  sync.Mutex // serializes snapshots, each of which sets its own TrailingLogs
 	revoking      sync.Mutex // serializes SetRevoked
@@ -133,7 +135,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	n.wg.Go(n.serveEdges)
 	n.wg.Go(n.watchRevocations)
 	n.wg.Go(n.watch)
-	n.wg.Go(n.watchDiskSpace)
+	n.wg.Go(n.watchStores)
 	return n, nil
 }
 
@@ -222,7 +224,7 @@ func (n *Node) startRaft() (err error) {
 	if err != nil {
 		return errors.Join(err, n.trans.Close())
 	}
-	n.raft = r
+	n.raft, n.shutdown = r, sync.OnceValue(r.Shutdown)
 	n.trans.raft.Store(r)
 	n.log.running.Store(true)
 	if n.grant.term = n.raft.CurrentTerm(); n.grant.term > 0 { // it may have voted or granted a lease before the restart
@@ -283,7 +285,7 @@ func (n *Node) run() {
 			n.opts.Logger.Error("node failed, leaving the cluster", "machine", n.opts.Address, "err", err)
 			n.update(func() { n.err = err })
 			n.endTerm(err.Error())
-			n.raft.Shutdown()
+			n.shutdown()
 			return
 		case <-n.stop:
 			n.endTerm("the broker is shutting down")
@@ -468,7 +470,7 @@ func (n *Node) Close() error {
 	n.once.Do(func() {
 		close(n.stop)
 		n.port.close()
-		err = n.raft.Shutdown().Error()
+		err = n.shutdown().Error()
 		n.wg.Wait()
 		err = errors.Join(err, n.closeFiles())
 	})

@@ -212,7 +212,7 @@ func (n *Node) bootstrap() {
 	err := n.log.db.Apply(metaBatch(memberKey, bootstrapKey), true)
 	if err == nil {
 		self := raft.Server{ID: raft.ServerID(n.opts.Address), Address: raft.ServerAddress(n.opts.Address)}
-		err = n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}}).Error()
+		err = n.await(context.Background(), n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}}))
 	}
 	if err != nil {
 		n.fail(fmt.Errorf("bootstrap cluster: %w", err))
@@ -475,6 +475,6 @@ func (n *Node) snapshot(keep uint64) error {
 	if err := n.reconfigure(func(conf *raft.ReloadableConfig) { conf.TrailingLogs = keep }); err != nil {
 		return err
 	}
-	err := n.raft.Snapshot().Error()
+	err := n.raft.Snapshot().Error() // no await: Raft always answers, and needs TrailingLogs until then
 	return errors.Join(err, n.reconfigure(func(conf *raft.ReloadableConfig) { conf.TrailingLogs = 0 }))
 }

@@ -204,10 +204,14 @@ func (s *state) replace() error {
 	if err == nil {
 		err = install(s.dir)
 	}
-	if err == nil {
-		s.store, err = pebble.Open(s.opts)
-	}
 	s.fileChanges.Add(1)
+	if err != nil {
+		return err
+	}
+	received, err := pebble.Open(s.opts)
+	if err == nil { // otherwise the closed one stays, for those who call current
+		s.store = received
+	}
 	return err
 }
 
