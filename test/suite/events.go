@@ -111,6 +111,9 @@ func (p *progress) finish(r result) {
 	if r.Outcome == failed {
 		r.Reason = excerpt(lines)
 	}
+	if r.Outcome == failed && r.Test == "" {
+		r.Reason += p.stacksOfUnfinished(r.Dir)
+	}
 	p.results = append(p.results, r)
 	if r.Outcome == failed || p.verbose {
 		p.out.printf("=== %s\n%s", r.testID, output)
@@ -139,11 +142,28 @@ func excerpt(lines []string) string {
 	return strings.TrimRight(strings.Join(lines, ""), "\n")
 }
 
-// printUnfinished prints the output of the tests that a crash or timeout has interrupted. It has the stack traces.
+// unfinished returns the tests of a package that a crash or timeout has interrupted.
+func (p *progress) unfinished(dir string) []testID {
+	ids := slices.SortedFunc(maps.Keys(p.running), func(a, b testID) int { return strings.Compare(a.Test, b.Test) })
+	return slices.DeleteFunc(ids, func(id testID) bool { return id.Dir != dir })
+}
+
+// printUnfinished prints the output of those tests. It has the stack traces.
 func (p *progress) printUnfinished(dir string) {
-	for _, id := range slices.SortedFunc(maps.Keys(p.running), func(a, b testID) int { return strings.Compare(a.Test, b.Test) }) {
-		if id.Dir == dir {
-			p.out.printf("=== %s did not finish\n%s", id, strings.Join(p.running[id], ""))
+	for _, id := range p.unfinished(dir) {
+		p.out.printf("=== %s did not finish\n%s", id, strings.Join(p.running[id], ""))
+	}
+}
+
+// stacksOfUnfinished returns where those tests were waiting, out of the thousands of goroutines that a timeout prints.
+func (p *progress) stacksOfUnfinished(dir string) string {
+	var stacks strings.Builder
+	for _, id := range p.unfinished(dir) {
+		for stack := range strings.SplitSeq(strings.Join(p.running[id], ""), "\n\n") {
+			if strings.Contains(stack, "\ntesting.tRunner(") && !strings.Contains(stack, "\ntesting.(*T).Parallel(") {
+				stacks.WriteString("\n" + excerpt(strings.SplitAfter(stack, "\n")))
+			}
 		}
 	}
+	return stacks.String()
 }
