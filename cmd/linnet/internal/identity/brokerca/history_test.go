@@ -240,13 +240,22 @@ type history struct {
 	devices        []*device
 }
 
+// startHistory creates the tenant first, because a certificate from an earlier second than its tenant is not readmitted.
+func startHistory(t *testing.T, listenerLines string) *history {
+	t.Helper()
+	h := &history{t: t, disk: bridgetest.NewDisk(), users: map[string]modelUser{}, listeners: listenerLines}
+	h.start(listenerLines)
+	h.must("POST /tenants", `{"name":"acme"}`, nil)
+	return h
+}
+
 // play does one event to the broker and to the model.
 func (h *history) play(r *rand.Rand, event string) {
 	name := slices.Sorted(maps.Keys(tenantOf))[r.IntN(len(tenantOf))]
 	u := h.users[name]
 	expect := func(succeeds bool, request, body string, out any) {
 		if status := h.call(request, body, out); (status < http.StatusMultipleChoices) != succeeds {
-			h.t.Fatalf("%s: status %d", request, status)
+			h.t.Fatalf("%s: status %d: %s", request, status, h.last.Body)
 		}
 	}
 	switch event {
@@ -359,10 +368,8 @@ func TestCertificateWorksWhileItsUserListsIt(t *testing.T) {
 	events = append(events, "revoke one", "revoke one")
 	for _, seed := range need.Seeds(t, 1, 3, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			h := &history{t: t, disk: bridgetest.NewDisk(), users: map[string]modelUser{}}
-			h.start(ownListener)
+			h := startHistory(t, ownListener)
 			defer func() { h.stop() }()
-			h.must("POST /tenants", `{"name":"acme"}`, nil)
 			var ca apitypes.BrokerCA
 			file, r := filepath.Join(t.TempDir(), "ca.pem"), rand.New(rand.NewPCG(seed, 0))
 			h.call("GET /certificates/ca", "", &ca)
@@ -444,8 +451,7 @@ func TestRequestsThatAreRefused(t *testing.T) {
 
 func TestRevokingALostCertificateAppliesBehindAProxy(t *testing.T) {
 	t.Parallel()
-	h := &history{t: t, disk: bridgetest.NewDisk(), users: map[string]modelUser{}, listeners: ownListener + proxiedListener}
-	h.start(h.listeners)
+	h := startHistory(t, ownListener+proxiedListener)
 	defer func() { h.stop() }()
 	for _, event := range []string{"import", "backup", "issue", "restore", "revoke"} {
 		h.play(rand.New(rand.NewPCG(0, 0)), event) // always the same user
@@ -455,8 +461,7 @@ func TestRevokingALostCertificateAppliesBehindAProxy(t *testing.T) {
 
 func TestReusedNameBehindAProxyNeedsALoginMethod(t *testing.T) {
 	t.Parallel()
-	h := &history{t: t, disk: bridgetest.NewDisk(), users: map[string]modelUser{}, listeners: ownListener + proxiedListener}
-	h.start(h.listeners)
+	h := startHistory(t, ownListener+proxiedListener)
 	defer func() { h.stop() }()
 	for _, event := range []string{"import", "issue", "delete", "import", "readmit"} {
 		h.play(rand.New(rand.NewPCG(0, 0)), event) // always the same user
