@@ -89,7 +89,7 @@ func (n *Node) transferIfDiskFull(own report) {
 		n.lastDiskFullTransfer = time.Now()
 		n.wg.Go(func() {
 			defer n.changing.Store(false)
-			n.opts.Logger.Warn("disk full on this node; transferring leadership; free up disk space", "machine", m.Address)
+			n.opts.Logger.Warn("disk full on this node; transferring leadership; free up disk space", "successor", m.Address)
 			if err := n.TransferLeadershipTo(m.Address); err != nil {
 				n.opts.Logger.Warn("cannot transfer leadership", "err", err)
 			}

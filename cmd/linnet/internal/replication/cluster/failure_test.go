@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -98,6 +100,20 @@ func TestReceivedReplicaDoesNotOpen(t *testing.T) {
 	}
 	if _, err := s.current().Get([]byte("a"), nil); !errors.Is(err, kv.ErrClosed) {
 		t.Errorf("Get = %v, want ErrClosed", err)
+	}
+}
+
+// Raft's own message is only for debugging.
+func TestSnapshotThatCannotBeStoredIsLogged(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	missing := filepath.Join(t.TempDir(), "missing")
+	s := &sink{snapshots: &snapshots{state: &state{dir: missing, opts: pebble.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}}}}
+	if _, err := s.Write([]byte("\x00\x00\x00\x02[]")); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Close(); err == nil || !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), incomingDir) {
+		t.Errorf("Close = %v, and the log has %q; want both to have the cause", err, log.String())
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -174,6 +175,8 @@ func (s *sink) Write(p []byte) (int, error) {
 			err := unpack(from, s.part())
 			if errors.Is(err, errVersion) { // the leader would resend it forever
 				s.snapshots.state.failed(fmt.Errorf("install snapshot from leader: %w", err))
+			} else if _, isLocal := errors.AsType[*fs.PathError](err); isLocal { // the leader tries again
+				s.snapshots.state.opts.Logger.Error("cannot store the leader's copy of the data; free up space on this node, or repair its disk", "err", err)
 			}
 			s.result <- errors.Join(err, from.CloseWithError(err))
 		}()
