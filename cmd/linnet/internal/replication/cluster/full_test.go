@@ -206,38 +206,27 @@ func TestCompactWhatWasRemoved(t *testing.T) {
 	eventually(t, "a compaction", func() bool { return refused() && disk.tables.Load() > 0 })
 }
 
-// noSpace fails all writes while it is set.
-type noSpace struct{ atomic.Bool }
-
-func (*noSpace) String() string { return "no space" }
-
-func (s *noSpace) MaybeError(op errorfs.Op) error {
-	if s.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose {
-		return syserr.ENOSPC
-	}
-	return nil
-}
-
 // A machine that other programs have left no space at all says so, and takes part again when it is
 // opened with some.
 func TestNoSpaceAtAll(t *testing.T) {
 	t.Parallel()
-	var disks [3]noSpace
+	var disks [3]*failingDisk
 	g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
 		quick(i, o)
-		o.fs = errorfs.Wrap(vfs.Default, &disks[i])
+		disks[i] = newFailingDisk(logDir, stateDir)
+		o.fs = errorfs.Wrap(vfs.Default, disks[i])
 	})
 	g.start(0, 1, 2)
 	defer g.stop(0, 1, 2)
 	full := g.write("before", 10)
-	disks[full].Store(true)
+	disks[full].left.Store(0)
 	eventually(t, "the reason", func() bool {
 		_ = g.store("any") // the machine that leads may be this one
 		return errors.Is(g.nodes[full].Status().Err, syserr.ENOSPC)
 	})
 	g.write("meanwhile", 10)
 	g.stopFailed(full)
-	disks[full].Store(false)
+	disks[full].repair()
 	g.start(full)
 	eventually(t, "what the machine missed", func() bool {
 		_, err := g.nodes[full].state.current().Get([]byte("meanwhile9"), nil)
