@@ -5,7 +5,7 @@ GO       ?= go
 PAHOPORT ?= 1883
 KILLS    ?= 200
 SEED     ?=
-RELEASED ?= 79f3de53
+RELEASED ?= d4ce673b
 PARTS    ?= all
 
 .DEFAULT_GOAL := test

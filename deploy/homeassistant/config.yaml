@@ -4,7 +4,7 @@ slug: linnet
 description: MQTT broker with a dashboard that authenticates Home Assistant users
 url: https://github.com/linnetmq/linnet
 # The image tag. Home Assistant pulls it as soon as this file is on the main branch.
-version: 0.8.0
+version: 0.9.0
 image: ghcr.io/linnetmq/linnet-homeassistant
 arch: [aarch64, amd64]
 startup: system

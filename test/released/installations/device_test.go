@@ -130,8 +130,10 @@ func (t *task) publish(ctx context.Context) string {
 	}
 	pk := packets.Publish{Topic: t.args[1], QoS: t.qos("1"), Retain: t.has("retain"), Dup: t.has("dup")}
 	pk.Properties.ResponseTopic = t.option("response")
+	size, err := strconv.Atoi(cmp.Or(t.option("size"), "0"))
+	must(t.t, err)
 	for _, payload := range expandRange(t.args[2]) {
-		pk.Payload = []byte(payload)
+		pk.Payload = []byte(payload + strings.Repeat(" ", max(size-len(payload), 0)))
 		if err := d.Publish(ctx, &pk); err != nil {
 			return t.outcome(err)
 		}

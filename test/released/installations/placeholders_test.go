@@ -1,6 +1,7 @@
 package installations
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -48,7 +49,7 @@ func (s *site) address(name string) string { return s.expand("127.0.0.1:{{port."
 // simultaneous runs take turns.
 func (s *site) reserveHost() string {
 	need.LoopbackAliases(s.t)
-	sum := sha256.Sum256([]byte(s.name))
+	sum := sha256.Sum256([]byte(cmp.Or(s.origin(), s.name)))
 	host := fmt.Sprintf("127.252.%d.%d", sum[0], 1+sum[1]%254)
 	for retry := time.Tick(pollInterval); ; <-retry {
 		lock, err := new(net.ListenConfig).ListenPacket(s.t.Context(), "udp", host+":7500")

@@ -44,6 +44,9 @@ func record(t *testing.T, version, name string, scenario *txtar.Archive) {
 	}
 	archive := filepath.Join(t.TempDir(), name)
 	phase("install", func(s *site) {
+		if origin := s.origin(); origin != "" {
+			s.unpack(filepath.Join("testdata", origin+archiveSuffix))
+		}
 		s.writeFiles(scenario.Files[1:])
 		s.check(forRelease(parseSteps(string(scenario.Comment)), version))
 		s.pack(archive)

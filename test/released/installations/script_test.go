@@ -39,16 +39,29 @@ func indent(result string) string {
 	return resultIndent + strings.ReplaceAll(result, "\n", "\n"+resultIndent)
 }
 
-var releaseCondition = regexp.MustCompile(`^\[(not|only) ([\d. ]+)\] (.*)`)
+var releaseCondition = regexp.MustCompile(`^\[(not|only|before|since) ([\d. ]+)\] (.*)`)
 
-// cutCondition removes the prefix "[not VERSION...]" or "[only VERSION...]", and reports whether it excludes a release.
+// cutCondition removes a prefix such as "[not VERSION...]" or "[since VERSION]", and reports whether it excludes a release.
 func cutCondition(line, version string) (rest string, excluded bool) {
 	match := releaseCondition.FindStringSubmatch(line)
 	if match == nil {
 		return line, false
 	}
-	listed := slices.Contains(strings.Fields(match[2]), version)
-	return match[3], listed == (match[1] == "not")
+	kind, operand, rest := match[1], match[2], match[3]
+	if kind == "before" || kind == "since" {
+		isEarlier := slices.Compare(versionNumbers(version), versionNumbers(operand)) < 0
+		return rest, isEarlier == (kind == "since")
+	}
+	listed := slices.Contains(strings.Fields(operand), version)
+	return rest, listed == (kind == "not")
+}
+
+func versionNumbers(version string) (numbers []int) {
+	for part := range strings.SplitSeq(version, ".") {
+		n, _ := strconv.Atoi(part) // releaseCondition matches only digits
+		numbers = append(numbers, n)
+	}
+	return numbers
 }
 
 // forRelease returns the steps that apply to a release.

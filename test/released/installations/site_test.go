@@ -45,6 +45,15 @@ func newSite(t *testing.T, name, program string) *site {
 	}
 }
 
+// origin returns the installation that this one was upgraded from, if any: 0.8.0/rules for 0.9.0/rules.from-0.8.0.
+func (s *site) origin() string {
+	name, version, isUpgraded := strings.Cut(filepath.Base(s.name), ".from-")
+	if !isUpgraded {
+		return ""
+	}
+	return version + "/" + name
+}
+
 // writeFiles writes each section to all the paths in its name. {{node}} is the first element of the path.
 func (s *site) writeFiles(files []txtar.File) {
 	for _, file := range files {

@@ -27,7 +27,7 @@ var releaseOf = sync.OnceValue(func() map[string]string {
 type Feature struct {
 	// Name is a path without list positions, such as "rules.events", or "rules.to.alarm_duration: condition".
 	Name string
-	// Release is the previous release, such as "0.8.0", if that has the feature. It is empty for a new feature.
+	// Release is the previous release, such as "0.9.0", if that has the feature. It is empty for a new feature.
 	Release string
 }
 

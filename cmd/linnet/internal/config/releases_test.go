@@ -54,8 +54,8 @@ rules: [{name: r, filters: [r], to: [{alarm: x, alarm_duration: 1m}]}]`
 	}{
 		"a known setting changes": {"filter: b", "filter: c", nil},
 		"an entry is removed":     {", {name: b, filter: b}", "", nil},
-		"another entry uses it":   {"filter: b", "filter: b, upgrade_qos: false", []Feature{{"consumers.upgrade_qos", "0.8.0"}}},
-		"a new choice":            {"1m", "condition", []Feature{{"rules.to.alarm_duration: condition", "0.8.0"}}},
+		"another entry uses it":   {"filter: b", "filter: b, upgrade_qos: false", []Feature{{"consumers.upgrade_qos", "0.9.0"}}},
+		"a new choice":            {"1m", "condition", []Feature{{"rules.to.alarm_duration: condition", "0.9.0"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before, err := Parse("f", []byte(current))

@@ -10,7 +10,7 @@ import (
 )
 
 // nextRelease is the version that development builds lead up to.
-const nextRelease = "0.9.0-dev"
+const nextRelease = "0.10.0-dev"
 
 // Release is the release, or the next one and the commit that was built.
 func Release() string {
