@@ -155,8 +155,8 @@ func (s *Server) inboundFor(clientID string) (*inbound, error) {
 	if sess == nil {
 		return nil, ErrNoSession
 	}
-	if IsMemberQueue(clientID) {
-		return nil, errMemberQueue
+	if sess.isOrphaned() {
+		return nil, errOrphanedQueue
 	}
 	sess.mu.Lock()
 	c := sess.observedClient()

@@ -124,9 +124,6 @@ func (s *Server) purgeOne(ctx context.Context, o *purgeRequest) (PurgeResult, er
 	if err != nil {
 		return PurgeResult{}, err
 	}
-	if IsMemberQueue(o.ClientID) {
-		return PurgeResult{}, errMemberQueue
-	}
 	return sess.purge(ctx, o)
 }
 

@@ -58,7 +58,7 @@ func (s *Server) QueuedMessages(ctx context.Context, clientID, after string, lim
 	if err != nil {
 		return page, err
 	}
-	l := queueListing{limit: cmp.Or(max(0, limit), 100), clock: s.clock, isCollected: !sess.belongsToClient() && !IsMemberQueue(clientID)}
+	l := queueListing{limit: cmp.Or(max(0, limit), 100), clock: s.clock, isCollected: !sess.belongsToClient()}
 	if sess.backlog != nil && from < memoryCursor {
 		if err := l.addStored(ctx, sess, from); err != nil {
 			return page, fmt.Errorf("list the queue of %q: %w", clientID, err)
@@ -93,7 +93,7 @@ type queueListing struct {
 	bytes int64
 	clock clock.Clock
 
-	isCollected bool // the messages begin with the metadata for a collector
+	isCollected bool // the messages may begin with the metadata for a collector
 }
 
 // add appends an entry. If the page is full, it ends it at the entry's cursor and returns false.

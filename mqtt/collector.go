@@ -39,6 +39,9 @@ const CollectorPrefix = "linnet:"
 // errCollectorExists is returned by AddCollector for a ClientID that is in use.
 var errCollectorExists = errors.New("mqtt: a collector with this client ID already exists")
 
+// errOrphanedQueue refuses a packet on behalf of an orphaned session; see session.isOrphaned.
+var errOrphanedQueue = errors.New("mqtt: the session is a leftover queue, which cannot subscribe or publish")
+
 // CollectorOptions specify which messages a Collector receives, and the limits of its queue. For every field
 // except Filters, the zero value selects the default.
 type CollectorOptions struct {
@@ -141,6 +144,7 @@ type collectorState struct {
 
 	groupQueue atomic.Pointer[groupQueue] // nil unless the session is the queue of a consumer group
 	deferral   atomic.Pointer[Deferral]   // see session.deferral
+	orphaned   atomic.Int64               // its part of collectors.orphaned
 
 	deadLetterBytes             atomic.Int64 // see SetDeadLetterBytes
 	messageReserve, byteReserve reserve
@@ -161,6 +165,8 @@ type collectors struct {
 
 	epoch  atomic.Uint64 // incremented after any collector's options change
 	memory atomic.Int64  // see Server.CountMemory
+
+	orphaned atomic.Int64 // the part of stats.spilled that is in orphaned sessions
 }
 
 // get returns the collector that owns the session with this ClientID, creating its state if needed.
@@ -236,9 +242,6 @@ func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, 
 	if !strings.HasPrefix(clientID, CollectorPrefix) || !validIdentifier(clientID) {
 		return nil, fmt.Errorf("collector %q: the client ID must be a valid string that starts with %s", clientID, CollectorPrefix)
 	}
-	if IsMemberQueue(clientID) {
-		return nil, fmt.Errorf("collector %q: client IDs that start with %s are reserved", clientID, memberQueuePrefix)
-	}
 	c := s.collectors.claim(clientID, &o)
 	if c == nil {
 		return nil, fmt.Errorf("collector %q: %w", clientID, errCollectorExists)
@@ -312,6 +315,7 @@ func (c *Collector) reconcile(sess *session, renew bool) {
 	had := make(map[string]bool)
 	sess.mu.Lock()
 	sess.subscriptions.all(func(sub *subscription) { had[sub.filter] = true })
+	sess.countOrphaned()
 	switch {
 	case !once:
 		c.covered.Store(nil)
@@ -395,6 +399,24 @@ func (cs *collectors) all() []*Collector {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	return slices.Collect(maps.Values(cs.byID))
+}
+
+// isOrphaned reports whether the session is that of a collector that has not been added, or was removed.
+func (s *session) isOrphaned() bool { return s.collector != nil && s.collector.options.Load() == nil }
+
+// countOrphaned keeps the stored queue of an orphaned session out of Capabilities.MaximumQueuedMessages. Nobody drains
+// it, so it would take room from the clients permanently. s.mu is held.
+func (s *session) countOrphaned() {
+	if s.collector == nil || s.backlog == nil {
+		return
+	}
+	var n int64
+	if s.isOrphaned() && s.groupQueue() == nil { // a consumer group's queue is left out already
+		n = int64(s.backlog.spilled)
+	}
+	if before := s.collector.orphaned.Swap(n); before != n {
+		s.server.collectors.orphaned.Add(n - before)
+	}
 }
 
 // countDropped counts a dropped message; c may be nil.
@@ -566,16 +588,11 @@ func (c *Collector) retire() {
 		_, _ = s.deleteSessionOf(c.clientID) // fails only if it was deleted concurrently
 		return
 	}
-	if IsMemberQueue(c.clientID) {
-		s.log.Warn("messages queued for a former member will not be delivered; export them, and then delete the session",
-			"client_id", c.clientID, "messages", pending, "bytes", bytes)
-		return
-	}
 	if strings.HasPrefix(c.clientID, ConsumerGroupPrefix) {
 		s.log.Warn("messages queued for a consumer group that is no longer declared; declare it again with the same filter, or delete its session to discard them",
 			"client_id", c.clientID, "messages", pending, "bytes", bytes)
 		return
 	}
-	s.log.Warn("messages queued for a bridge or rule that is no longer configured; restore it, or delete its session to discard them",
+	s.log.Warn("messages queued for a bridge, rule or other receiver that is no longer configured; restore it, or export the messages and delete its session",
 		"client_id", c.clientID, "messages", pending, "bytes", bytes)
 }

@@ -93,11 +93,16 @@ func sanitizeString(s string, limit int) string {
 
 var errNotCollected = errors.New("mqtt: the message has no origin information because it was not sent to a collector")
 
+// hasCollectedHeader tells the metadata from a publisher's own property, such as a traceparent, in a message that has none.
+func hasCollectedHeader(value string) bool {
+	return len(value) >= collectedHeaderSize && (value[0] == 'p' || value[0] == 'i') && value[1]-'0' <= 2 && value[2]-'0' <= 1
+}
+
 // TakeCollected removes the metadata from a PUBLISH that a Collector received, and returns it. The packet is
 // then as it was published.
 func TakeCollected(pk *packets.Publish) (about Collected, err error) {
 	user := pk.Properties.User
-	if len(user) == 0 || len(user[0].Value) < collectedHeaderSize {
+	if len(user) == 0 || !hasCollectedHeader(user[0].Value) {
 		return about, errNotCollected
 	}
 	head := user[0].Value

@@ -190,9 +190,8 @@ func (s *Server) storedMessage(body *StoredBody) *Message {
 
 func (s *Server) readStored(m *Message, body *StoredBody) {
 	*m = Message{
-		Topic: body.Topic, Payload: body.Payload, QoS: body.QoS, Retain: body.Retain, Origin: body.Origin,
+		Topic: body.Topic, Payload: body.Payload, QoS: body.QoS, Retain: body.Retain, Origin: body.Origin, properties: body.Properties,
 	}
-	m.stamp, m.properties = cutMemberStamp(body.Properties)
 	if body.ExpiresAt != 0 {
 		m.expires = max(1, s.clock.Restored(body.ExpiresAt))
 	}
@@ -229,10 +228,6 @@ func (s *session) addReaders(n int) {
 
 // restoreDelivery converts a stored delivery to its in-memory form.
 func (s *session) restoreDelivery(sd *StoredDelivery) delivery {
-	if IsMemberQueue(s.clientID) {
-		plain, _ := unwrapForwarded(sd) // cleanMemberQueue has deleted those without a message
-		sd = &plain
-	}
 	ref := &sd.Reference
 	d := delivery{subscriptionIDs: ref.IDs, qos: ref.QoS, retain: ref.Retain, seq: ref.Place, msg: s.server.storedMessage(&sd.Body)}
 	d.receivedAt = s.restoredArrival(sd, d.msg.Topic)

@@ -19,8 +19,6 @@ type Message struct {
 	QoS byte
 	// Retain reports whether the publisher set the RETAIN flag.
 	Retain bool
-	// stamp is set only for a message that a member has stored. It fits into the struct's padding.
-	stamp memberStamp
 	// Origin is the ClientID of the publisher, or "inline" for the embedding program.
 	Origin string
 

@@ -23,6 +23,8 @@ type retained struct {
 
 	nonSystem atomic.Int64 // number of messages outside $SYS; changed under mu
 
+	loadedTimes map[uint64]int64 // StoredBody.PublishedAt by sequence number; changed only by load
+
 	writers   retainedWriters
 	downloads topics.Index[*replacedValues, *replacedValues] // by filter; changed under a read lock of mu
 }
@@ -188,6 +190,12 @@ func (r *retained) load(from *StoredBody) (expired bool) {
 	entry.seq.Store(seq)
 	r.mu.Lock()
 	r.seq = max(r.seq, seq)
+	if from.PublishedAt != 0 {
+		if r.loadedTimes == nil {
+			r.loadedTimes = make(map[uint64]int64)
+		}
+		r.loadedTimes[seq] = from.PublishedAt
+	}
 	old := r.tree.append(entry)
 	r.countLocked(m.Topic, old, entry)
 	r.mu.Unlock()

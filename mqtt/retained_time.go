@@ -31,8 +31,12 @@ func isTimedSeq(seq uint64) bool { return seq&seqTimed != 0 && seq%seqStep == 0 
 
 // publishedAt returns when the message was published, or zero if that is unknown.
 func (e *retainedMessage) publishedAt() time.Time {
-	if seq := e.seq.Load(); isTimedSeq(seq) {
+	seq := e.seq.Load()
+	if isTimedSeq(seq) {
 		return time.Unix(0, int64(seq&^seqTimed)) //arch:ok a time of day for display
 	}
-	return e.message.stamp.time()
+	if at, ok := e.server.retained.loadedTimes[seq]; ok {
+		return time.Unix(0, at) //arch:ok a time of day for display
+	}
+	return time.Time{}
 }

@@ -24,7 +24,7 @@ func TestRetainedSeqHasTheTimeOrNone(t *testing.T) {
 		{"restored", timed, time.Time{}, false},
 		{"restored first", 0, time.Time{}, false},
 	} {
-		e, last := retainedMessage{message: new(Message)}, tt.last
+		e, last := retainedMessage{server: new(Server)}, tt.last
 		for range 3 * seqStep {
 			seq := nextRetainedSeq(last, tt.at)
 			e.seq.Store(seq)

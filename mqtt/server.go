@@ -42,8 +42,7 @@ type Server struct {
 	outcomes       outcomeWriter
 	expirer        expirer
 	consumers      consumerGroups
-	inMemberQueues atomic.Int64 // the part of stats.spilled; see IsMemberQueue
-	tenants        *Tenants     // nil without Options.Tenants
+	tenants        *Tenants // nil without Options.Tenants
 	index          filterIndex[uint64, *subscription]
 	watches        watches
 	shares         shares

@@ -204,10 +204,10 @@ func (mb *memoryBudget) atMaximumQueued() bool {
 }
 
 // allQueued returns the number of queued messages, excluding those of consumer groups, which have their own limits,
-// those in member queues, and those that borrow their room.
+// those in orphaned sessions, and those that borrow their room.
 func (mb *memoryBudget) allQueued() int64 {
 	s := mb.server
-	n := s.stats.queued.Load() + s.stats.spilled.Load() - s.consumers.queued.Load() - s.inMemberQueues.Load()
+	n := s.stats.queued.Load() + s.stats.spilled.Load() - s.consumers.queued.Load() - s.collectors.orphaned.Load()
 	if !s.countsQoS0() {
 		n -= mb.borrowed.Load()
 	}

@@ -285,7 +285,7 @@ type Capabilities struct {
 	MaximumDurableQueueAge time.Duration
 	// MaximumQueuedMessages limits the total number of messages in all session queues. At
 	// the limit, a non-empty queue counts as full and QueuePolicy applies; an empty queue still accepts one
-	// message. 0, the default, means no limit.
+	// message. The stored queue of a collector that has not been added does not count. 0, the default, means no limit.
 	MaximumQueuedMessages int64
 	// QueuePolicy specifies what happens at those limits; see DefaultQueuePolicy.
 	QueuePolicy QueuePolicy

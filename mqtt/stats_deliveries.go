@@ -91,11 +91,9 @@ func (s *session) countQueued(n int64, d delivery) {
 
 // countSpilled adds n to the number of deliveries that are in the store only. s.mu is held.
 func (s *session) countSpilled(n int) {
-	if IsMemberQueue(s.clientID) {
-		s.server.inMemberQueues.Add(int64(n))
-	}
 	s.backlog.spilled += n
 	s.server.stats.spilled.Add(int64(n))
+	s.countOrphaned()
 }
 
 // countQoS0 counts the outcome of a QoS 0 delivery that was sent through hooks.

@@ -204,6 +204,9 @@ type StoredBody struct {
 	// so a store must preserve all of its bits. For a queued message, it tells the server when that was queued,
 	// and whether a purge may remove it.
 	Seq uint64
+	// PublishedAt is the time of publication in nanoseconds since 1970, or 0. Load may set it for a retained message
+	// whose record has that time apart from Seq. It is never written.
+	PublishedAt int64
 }
 
 // StoredDelivery is a queued delivery as Store.Queue returns it.

@@ -148,11 +148,9 @@ func (s *Server) loadStore() error {
 	}
 	var state *StoredState
 	var sessions map[uint64]*session
-	var memberQueues map[uint64]bool
 	retained := 0
 	var expiredTopics []string
 	err = loadParts(s.options.Store, func(rest *StoredState) {
-		memberQueues = detachMemberQueues(rest)
 		state, sessions = rest, s.loadSessions(rest)
 	}, func(body *StoredBody) {
 		retained++
@@ -164,7 +162,6 @@ func (s *Server) loadStore() error {
 		s.unloadSessions(sessions)
 		return fmt.Errorf("load store: %w", err)
 	}
-	cleanupErr := s.cleanUpAfterMembers(memberQueues)
 	s.restoreConnectTimes(connects, sessions)
 	s.restoreReservations(reservations, sessions)
 	s.restoreSeals(seals, sessions)
@@ -189,9 +186,6 @@ func (s *Server) loadStore() error {
 	s.deferredLoad.hasTotals = !state.At.IsZero()
 	restored, expired := len(state.Sessions)-len(s.pendingWills.byID), len(s.deferredLoad.expired) // Serve may change both from here on
 	s.storeLoaded.Store(true)
-	if cleanupErr != nil {
-		s.log.Warn("cannot delete the obsolete records of members; retrying at the next start", "err", cleanupErr)
-	}
 	s.log.Info("restored", "sessions", restored, "expired", expired,
 		"subscriptions", len(state.Subscriptions), "retained", retained, "took", time.Since(start).Round(time.Millisecond))
 	return nil
@@ -376,9 +370,6 @@ func (s *Server) loadSession(from *StoredSession, lived time.Time) *session {
 	since, sent := from.DisconnectedAt, from.SentBefore
 	if since.IsZero() {
 		since, sent = lived, ^uint64(0)
-	}
-	if IsMemberQueue(from.ClientID) { // a member started sending without waiting for this record to be stored
-		sent = ^uint64(0)
 	}
 	b := newBacklog(from.Session)
 	b.restoreSent(sent)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/internal/memberqueue"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
@@ -204,7 +205,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 
 // isProtectedSession reports whether a session is deleted only by a request for it alone.
 func isProtectedSession(clientID string) bool {
-	return strings.HasPrefix(clientID, mqtt.ConsumerGroupPrefix) || mqtt.IsMemberQueue(clientID)
+	return strings.HasPrefix(clientID, mqtt.ConsumerGroupPrefix) || memberqueue.Is(clientID)
 }
 
 func confirmDeletionOf(ctx context.Context, sessions []mqtt.SessionInfo) error {

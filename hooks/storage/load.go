@@ -37,7 +37,7 @@ func (s *Store) LoadParts(rest func(*mqtt.StoredState), retained func(*mqtt.Stor
 	var failed error
 	var wg sync.WaitGroup
 	wg.Go(func() { failed = l.loadRetained(retained) })
-	err := runSteps(l.loadSessions, l.loadSubscriptions, l.loadReceived, l.loadTotals, l.loadMark)
+	err := runSteps(l.loadSessions, l.checkMemberQueues, l.loadSubscriptions, l.loadReceived, l.loadTotals, l.loadMark)
 	if err == nil {
 		rest(l.state)
 	}
@@ -210,6 +210,8 @@ func (l *loader) loadRetained(f func(*mqtt.StoredBody)) error {
 		body = mqtt.StoredBody{}
 		err := d.body(&body)
 		if err == nil {
+			stamp, properties := cutStamp(body.Properties)
+			body.Properties, body.PublishedAt = properties, stamp*stampUnit
 			f(&body)
 		}
 		return err

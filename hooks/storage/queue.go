@@ -30,6 +30,7 @@ func (s *Store) Queue(session, from, to uint64, f func(*mqtt.StoredDelivery) boo
 				return true, nil
 			}
 		}
+		_, delivery.Body.Properties = cutStamp(delivery.Body.Properties)
 		return f(delivery), nil
 	})
 	if err == nil {

@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/linnetmq/linnet/internal/memberqueue"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
-// MemberQueues reports the messages that are left in the store for other members; see mqtt.IsMemberQueue.
+// MemberQueues reports the messages that are left in the store for other members; see package memberqueue.
 func MemberQueues(s *mqtt.Server) Source {
 	var queues []string
 	found := false
@@ -40,7 +41,7 @@ func findMemberQueues(s *mqtt.Server) (ids []string, complete bool) {
 			return nil, false
 		}
 		for i := range page.Sessions {
-			if id := page.Sessions[i].ClientID; mqtt.IsMemberQueue(id) {
+			if id := page.Sessions[i].ClientID; memberqueue.Is(id) {
 				ids = append(ids, id)
 			}
 		}

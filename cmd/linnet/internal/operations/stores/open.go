@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/footprint"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/migration"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/badger"
@@ -79,9 +80,12 @@ func openDir(cfg *config.Config, dir string, log *slog.Logger) (mqtt.Store, erro
 	return store, err
 }
 
-// initialize gives a new store its initial data and returns it, or closes it.
+// initialize gives a new store its initial data, and converts that of a former member. It returns the store, or closes it.
 func initialize(s *storage.Store, cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
 	if err := importIfNew(s, cfg, log); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	if err := migration.ConvertMembers(s, log); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
