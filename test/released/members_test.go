@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/crash"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
@@ -35,9 +36,96 @@ func TestStoresOfMembers(t *testing.T) {
 	}
 }
 
+// queue is the session in which member a has the messages for b.
+const queue = "linnet:member:b"
+
+// TestMemberQueueOnEveryRoute takes the store of member a along each way that leads to its conversion. The previous
+// release says what the export must be.
+func TestMemberQueueOnEveryRoute(t *testing.T) {
+	t.Parallel()
+	need.FullRun(t)
+	self, previous := program.Linnet(t), program.Release(t, program.PreviousRelease)
+	unpacked := func(t *testing.T) string {
+		dir := t.TempDir()
+		unpack(t, filepath.Join("testdata", "0.8.0", format2Dir, "members.tar.gz"), dir)
+		return filepath.Join(dir, "a")
+	}
+	original := startFormerMember(t, previous, unpacked(t)).exportAndKill()
+	if !strings.Contains(original, "reader/old/2") {
+		t.Fatalf("the previous release exports %q", original)
+	}
+	expect := func(t *testing.T, m formerMember) {
+		t.Helper()
+		if got := m.exportAndKill(); got != original {
+			t.Errorf("%s exports\n%s\nwant\n%s", m.process.Program, got, original)
+		}
+	}
+	routes := map[string]func(t *testing.T, dir string){
+		"upgrade and rollback": func(t *testing.T, dir string) {
+			for _, binary := range []string{previous, self, previous, self} {
+				expect(t, startFormerMember(t, binary, dir))
+				mustBeSound(t, binary, dir)
+			}
+		},
+		"restored later": func(t *testing.T, dir string) {
+			outside := t.TempDir()
+			runCommand(t, self, outside, "store", "backup", "before", "--data", dir)
+			runCommand(t, self, outside, "backup", "--no-config", "--output", "before.tar", "--data", dir)
+			for _, backup := range []string{"before", "before.tar"} {
+				m := startFormerMember(t, self, dir)
+				m.linnet("sessions", "delete", queue)
+				m.kill()
+				runCommand(t, self, outside, "store", "restore", backup, "--replace", "--data", dir)
+				expect(t, startFormerMember(t, self, dir))
+			}
+		},
+		"offline commands": func(t *testing.T, dir string) {
+			for range 2 { // before and after the conversion
+				for _, command := range []string{"check", "stats", "dump", "compact"} {
+					runCommand(t, self, dir, "store", command, "--data", dir)
+				}
+				salvaged := filepath.Join(t.TempDir(), "salvaged")
+				runCommand(t, self, dir, "store", "salvage", salvaged, "--data", dir)
+				expect(t, startFormerMember(t, self, salvaged))
+				expect(t, startFormerMember(t, self, dir))
+			}
+		},
+		"redis": func(t *testing.T, dir string) {
+			redis, urlFile := &server{t: t, process: new(crash.Process)}, filepath.Join(t.TempDir(), "url")
+			writeFile(t, urlFile, redis.startRedis(t.TempDir()))
+			defer redis.kill()
+			runCommand(t, self, dir, "store", "convert", "--engine", "redis", "--redis-url-file", urlFile, "--data", dir)
+			expect(t, startFormerMember(t, self, dir, "LINNET_STORE_ENGINE=redis", "LINNET_STORE_REDIS_URL_FILE="+urlFile, "LINNET_STORE_DURABILITY=none"))
+		},
+		"cluster": func(t *testing.T, dir string) {
+			peers, dirs := clusterPeers(t, t.TempDir()), []string{dir, t.TempDir(), t.TempDir()}
+			for _, binary := range []string{self, previous} {
+				var nodes []*crash.Process
+				for i, peer := range peers {
+					nodes = append(nodes, formerMemberProcess(binary, dirs[i]))
+					nodes[i].Args = []string{"--allow-anonymous", "--cluster", peer, "--cluster-peers", strings.Join(peers, ",")}
+				}
+				expect(t, formerMember{startNodes(t, nodes)})
+			}
+		},
+	}
+	for _, engine := range []string{"bolt", "badger"} {
+		routes[engine] = func(t *testing.T, dir string) {
+			runCommand(t, self, dir, "store", "convert", "--engine", engine, "--data", dir)
+			expect(t, startFormerMember(t, self, dir, "LINNET_STORE_ENGINE="+engine))
+			mustBeSound(t, self, dir)
+		}
+	}
+	for name, route := range routes {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			route(t, unpacked(t))
+		})
+	}
+}
+
 func checkMemberWithQueue(t *testing.T, program, dir string) {
 	t.Helper()
-	const queue = "linnet:member:b"
 	m := startFormerMember(t, program, dir)
 	defer func() { m.kill() }()
 	first := m.linnet("sessions", "queue", queue, "--json", "--limit", "0")
@@ -91,10 +179,19 @@ func checkMemberWithoutQueue(t *testing.T, program, dir string) {
 // formerMember is a single broker on the store of a member.
 type formerMember struct{ *server }
 
-func startFormerMember(t *testing.T, program, dir string) formerMember {
+func startFormerMember(t *testing.T, program, dir string, env ...string) formerMember {
 	t.Helper()
-	p := &crash.Process{Program: program, Dir: dir, Patience: time.Minute, Env: []string{"LINNET_ADMIN_ADDRESS=127.0.0.1:0"}}
-	return formerMember{startNodes(t, []*crash.Process{p})}
+	return formerMember{startNodes(t, []*crash.Process{formerMemberProcess(program, dir, env...)})}
+}
+
+func formerMemberProcess(program, dir string, env ...string) *crash.Process {
+	return &crash.Process{Program: program, Dir: dir, Patience: 2 * time.Minute, Env: append(env, "LINNET_ADMIN_ADDRESS=127.0.0.1:0")}
+}
+
+func (m formerMember) exportAndKill() string {
+	m.t.Helper()
+	defer m.kill()
+	return m.linnet("sessions", "queue", queue, "--json", "--limit", "0")
 }
 
 // linnet runs a command against the broker, and returns its standard output.
