@@ -121,7 +121,7 @@ func (c *Config) pathHint(f inputFile) string {
 // failing is better than starting without that data.
 func (c *Config) findBesideFile() {
 	dir := filepath.Dir(c.FileName)
-	if c.FileName == "" || c.Imported != nil || !filepath.IsAbs(c.DataDir) && contentsOf(filepath.Join(dir, c.DataDir)) != hasNothing {
+	if c.FileName == "" || c.Imported != nil || !filepath.IsAbs(c.DataDir) && wasUsed(filepath.Join(dir, c.DataDir)) {
 		return
 	}
 	found := map[string]string{}

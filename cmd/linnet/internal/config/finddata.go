@@ -47,11 +47,15 @@ func FindData() string {
 	in := Installation{DataDir: os.Getenv(DefaultDataVariable), ImageRoot: os.Getenv(ImageVariable)}
 	switch dir := os.Getenv(envPrefix + "DATA_DIR"); {
 	case dir != "" && in.DataDir != "":
-		return in.choose(in.Path(dir), in.DataDir)
+		dir, _ = in.choose(in.Path(dir), in.earlierPlaces(dir))
+		return dir
 	case dir != "":
 		return dir
 	case in.DataDir != "":
-		return in.choose(followLocation(in.DataDir), in.Path(DefaultData))
+		if dir = followLocation(in.DataDir); dir == in.DataDir {
+			dir, _ = in.choose(dir, in.earlierPlaces(""))
+		}
+		return dir
 	}
 	dirs := []string{DefaultData}
 	for _, dir := range installed() {
@@ -65,7 +69,7 @@ func FindData() string {
 
 // followLocation returns the directory that dir's LocationFile names, or dir if that one has no data.
 func followLocation(dir string) string {
-	if last := recordedLocation(dir); last != "" && contentsOf(last) != hasNothing {
+	if last := recordedLocation(dir); wasUsed(last) {
 		return last
 	}
 	return dir

@@ -1,14 +1,13 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 )
 
 // The variables with which the container image and the systemd unit describe themselves. They are not settings.
@@ -76,7 +75,8 @@ func (in Installation) Path(path string) string {
 // placement records how the paths of a Config were chosen.
 type placement struct {
 	Installation
-	configured                 string // the data directory that the file or the environment specifies, or ""
+	configured                 string   // the data directory that the file or the environment specifies, or ""
+	otherData                  []string // the directories besides DataDir that have a broker's data
 	dataWarnings, pathWarnings []string
 }
 
@@ -86,6 +86,15 @@ func (c *Config) Installation() Installation { return c.placement.Installation }
 // PathWarnings lists the paths that are not what the configuration specifies.
 func (c *Config) PathWarnings() []string {
 	return slices.Concat(c.placement.dataWarnings, c.placement.pathWarnings)
+}
+
+// CheckDataDir returns an error if a broker would have to ignore the data in another directory of its installation.
+func (c *Config) CheckDataDir() error {
+	if len(c.placement.otherData) == 0 {
+		return nil
+	}
+	return fmt.Errorf("using %s would ignore a broker's data in %s; empty or unmount the directory that you do not need, or select one with --data",
+		absolutePath(c.DataDir), strings.Join(c.placement.otherData, " and "))
 }
 
 // Install chooses the data directory, once the file and the environment have been applied.
@@ -98,37 +107,29 @@ func (c *Config) Install(in Installation) {
 	if in.DataDir == "" || c.DataDir == "" {
 		return
 	}
-	// Up to release 0.4, the image and the unit passed their directory as a flag, which overrode any other. A container
-	// with a command of its own lost that flag, and used DefaultData.
-	wanted, earlier := in.DataDir, []string{in.DataDir, in.Path(DefaultData)}
+	wanted, earlier := in.DataDir, in.earlierPlaces(c.placement.configured)
 	if c.placement.configured != "" {
-		wanted, earlier = in.Path(c.DataDir), earlier[:1]
+		wanted = in.Path(c.DataDir)
 	} else if im := c.Imported; im != nil && im.Place != "" {
 		wanted, c.placement.configured, im.Stays = im.Place, im.Place, false
 	}
-	c.DataDir = in.choose(wanted, earlier...)
+	c.DataDir, c.placement.otherData = in.choose(wanted, earlier)
 	warn := func(format string, args ...any) {
 		c.placement.dataWarnings = append(c.placement.dataWarnings, fmt.Sprintf(format, args...))
 	}
-	if c.DataDir != wanted {
-		warn("using the existing data in %s instead of the data directory %s; to switch, stop the broker and move the data there, or mount its volume there", c.DataDir, wanted)
-	}
-	for _, dir := range append(earlier, wanted) {
-		if contentsOf(dir) == hasStore && !sameDir(dir, c.DataDir) {
-			warn("using the data directory %s, and ignoring another store in %s; remove that one, or select it with --data", c.DataDir, dir)
-			break
-		}
-	}
-	if last := recordedLocation(in.DataDir); last != "" && contentsOf(last) == hasStore &&
-		!slices.ContainsFunc(append(earlier, wanted, c.DataDir), func(dir string) bool { return sameDir(dir, last) }) {
+	switch last := recordedLocation(in.DataDir); {
+	case len(c.placement.otherData) > 0: // see CheckDataDir
+	case !sameDir(last, c.DataDir) && hasData(last):
 		warn("using the data directory %s, but the previous start used the store in %s; to keep using that store, set data_dir to it", c.DataDir, last)
+	case c.DataDir != wanted:
+		warn("using the existing data in %s instead of the data directory %s; to switch, stop the broker and move the data there, or mount its volume there", c.DataDir, wanted)
 	}
 	c.AdoptPaths()
 }
 
 // OverrideData applies the --data flag, which is never replaced by another directory.
 func (c *Config) OverrideData(dir string) {
-	c.DataDir, c.placement.dataWarnings = dir, nil
+	c.DataDir, c.placement.otherData, c.placement.dataWarnings = dir, nil, nil
 	if other := c.placement.configured; other != "" && !sameDir(other, dir) {
 		c.placement.dataWarnings = []string{fmt.Sprintf("--data %s overrides the configured data directory %s; remove one of them", dir, other)}
 	}
@@ -148,32 +149,59 @@ func (c *Config) AdoptPaths() {
 	})
 }
 
-// choose returns wanted, unless the broker's data is still in one of the earlier directories. If several have
-// a store, it returns the one that was in use last.
-func (in Installation) choose(wanted string, earlier ...string) string {
-	last, best := recordedLocation(in.DataDir), wanted
-	if sameDir(last, wanted) { // an operator may have emptied it on purpose
-		return wanted
+// earlierPlaces lists where an earlier release may have left the data. configured is the data_dir setting, or "".
+//
+// Up to release 0.4, the image and the unit passed their directory as a flag, which overrode the setting. A command of the
+// operator's own lost that flag, and then used the setting or DefaultData, relative to the image's root.
+func (in Installation) earlierPlaces(configured string) []string {
+	places, dir := []string{in.DataDir}, cmp.Or(configured, DefaultData)
+	if filepath.IsAbs(dir) {
+		return places
 	}
-	for _, dir := range earlier {
-		switch found, other := contentsOf(dir), contentsOf(best); {
-		case found == hasNothing, found < other, sameDir(dir, best):
-		case found > other, sameDir(dir, last), !sameDir(best, last) && lastWrite(dir).After(lastWrite(best)):
-			best = dir
+	if in.ImageRoot != "" {
+		places = append(places, filepath.Join(in.ImageRoot, dir))
+	}
+	if os.Getenv(DefaultDataVariable) != "" { // otherwise this is a command, with another working directory than the broker's
+		places = append(places, dir)
+	}
+	return places
+}
+
+// choose returns the one directory that has the broker's data, or wanted if there is none. If several have data, it
+// prefers the one that was in use last, and returns the others too.
+func (in Installation) choose(wanted string, earlier []string) (dir string, others []string) {
+	places, last := append([]string{wanted}, earlier...), recordedLocation(in.DataDir)
+	var found []string
+	for _, place := range places {
+		if hasData(place) && !slices.ContainsFunc(found, func(other string) bool { return sameDir(place, other) }) {
+			found = append(found, place)
 		}
 	}
-	if !sameDir(wanted, in.DataDir) {
-		return best
+	if len(found) > 0 {
+		if sameDir(last, wanted) && !hasData(wanted) { // its volume may be missing, and the other data is older
+			return wanted, found
+		}
+		i := max(0, slices.IndexFunc(found, func(place string) bool { return sameDir(place, last) }))
+		dir = found[i]
+		return dir, slices.Delete(found, i, i+1)
 	}
 	// The setting that named the directory may be gone: "apt purge" deletes /etc/default/linnet, but not the data.
-	if last != "" && contentsOf(last) > contentsOf(best) {
-		return last
+	isDefault := sameDir(wanted, in.DataDir)
+	if isDefault && last != "" {
+		if hasData(last) {
+			return last, nil
+		}
+		places = append(places, last)
+	}
+	// A broker without a local store may leave only its secret. A directory that cannot be read counts too, so that the start fails there.
+	if i := slices.IndexFunc(places, func(place string) bool { return has(place, "admin-secret") }); i >= 0 {
+		return places[i], nil
 	}
 	// The image has no /linnet-data, so even an empty one is a volume, whereas /data may be deleted with the container.
-	if volume := in.Path(DefaultData); volume != DefaultData && slices.Contains(earlier, volume) && contentsOf(best) == hasNothing {
-		return volume
+	if volume := in.Path(DefaultData); isDefault && volume != DefaultData && slices.Contains(earlier, volume) && !sameDir(last, wanted) {
+		return volume, nil
 	}
-	return best
+	return wanted, nil
 }
 
 // recordedLocation returns the content of a directory's LocationFile, or "".
@@ -182,43 +210,16 @@ func recordedLocation(dir string) string {
 	return strings.TrimSuffix(string(text), "\n")
 }
 
-// contents ranks what a broker has left in a directory. Package datadir, which imports this one, describes the names.
-type contents int
-
-const (
-	hasNothing contents = iota
-	hasState            // its store is in memory, in Redis, or was moved away
-	hasStore
-)
-
-func contentsOf(dir string) contents {
-	hasAny := func(names ...string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return isPresent(filepath.Join(dir, name)) })
-	}
-	switch {
-	case hasAny("store", "cluster", "store.in-redis", "restore-incomplete"):
-		return hasStore
-	case hasAny("admin-secret", "api-keys.json", "bans.json", "config-changes.json", "acme.json"):
-		return hasState
-	}
-	return hasNothing
+// hasData reports whether a broker has left something in a directory that it cannot generate again. Package datadir,
+// which imports this one, describes the names.
+func hasData(dir string) bool {
+	names := []string{"store", "cluster", "store.in-redis", "restore-incomplete", "api-keys.json", "api-users", "bans.json", "config-changes.json", "acme.json"}
+	return dir != "" && slices.ContainsFunc(names, func(name string) bool { return isPresent(filepath.Join(dir, name)) })
 }
 
-// lastWrite returns when the store in a data directory was last changed. Without a store, it uses the lock file.
-func lastWrite(dir string) (latest time.Time) {
-	names := []string{"lock"}
-	if contentsOf(dir) == hasStore {
-		names = []string{"store", "cluster"}
-	}
-	for _, name := range names {
-		_ = fs.WalkDir(os.DirFS(dir), name, func(path string, _ fs.DirEntry, _ error) error { // unreadable files are skipped
-			if info, err := os.Stat(filepath.Join(dir, path)); err == nil && !info.IsDir() && info.ModTime().After(latest) {
-				latest = info.ModTime()
-			}
-			return nil
-		})
-	}
-	return latest
+// wasUsed reports whether a directory has a broker's data, or at least its secret.
+func wasUsed(dir string) bool {
+	return hasData(dir) || (dir != "" && isPresent(filepath.Join(dir, "admin-secret")))
 }
 
 func isPresent(path string) bool {

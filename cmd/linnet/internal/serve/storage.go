@@ -21,6 +21,7 @@ import (
 // prepareDataDir is the component that locks the data directory for this process.
 func prepareDataDir(p *plan) startFunc {
 	dir := p.config.DataDir
+	p.fail("data_dir", p.config.CheckDataDir())
 	p.inspect(func() {
 		p.warnings = append(p.warnings, p.config.PathWarnings()...)
 		lock := filepath.Join(dir, datadir.LockFile)

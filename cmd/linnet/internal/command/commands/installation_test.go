@@ -40,10 +40,10 @@ func TestInstalledDataDirectory(t *testing.T) {
 	const (
 		mosquitto = "mosquitto/config/mosquitto.conf=persistence_location "
 		kept      = "using the existing data in"
-		ignored   = "ignoring another store"
+		refused   = "would ignore a broker's data in "
 	)
 	for _, tt := range []struct {
-		name, files, variable, flags, want, warning string
+		name, files, variable, flags, want, warning, refusal string
 	}{
 		{name: "default", want: "@/data"},
 		{name: "another flag", flags: "--allow-anonymous", files: "data/store/a", want: "@/data"},
@@ -54,10 +54,18 @@ func TestInstalledDataDirectory(t *testing.T) {
 		{name: "old cluster node", files: "data/cluster/a", variable: "@/new", want: "@/data", warning: kept},
 		{name: "old state without a store", files: "data/bans.json", variable: "@/new", want: "@/data", warning: kept},
 		{name: "store was moved", files: "new/store/a,data/admin-secret,data/data-location=@/data", variable: "@/new", want: "@/new"},
-		{name: "both, old one in use", files: "new/store/a,data/store/a", variable: "@/new", want: "@/data", warning: ignored},
-		{name: "both, new one in use", files: "data/store/a,new/store/a", variable: "@/new", want: "@/new", warning: ignored},
-		{name: "both, choice is stable", files: "data/store/a,new/store/a,data/data-location=@/data", variable: "@/new", want: "@/data", warning: kept},
-		{name: "emptied on purpose", files: "data/store/a,data/data-location=@/new", variable: "@/new", want: "@/new", warning: ignored},
+		{name: "both", files: "new/store/a,data/store/a", variable: "@/new", want: "@/new", refusal: refused + "@/data"},
+		{name: "both, old one in use", files: "data/store/a,new/store/a,data/data-location=@/data", variable: "@/new", want: "@/data", refusal: refused + "@/new"},
+		{name: "both, new one in use", files: "data/store/a,new/store/a,data/data-location=@/new", variable: "@/new", want: "@/new", refusal: refused + "@/data"},
+		{name: "both, with the flag", files: "data/store/a,new/store/a", variable: "@/new", flags: "--data @/new", want: "@/new"},
+		{name: "bans were left behind", files: "data/bans.json,new/store/a", variable: "@/new", want: "@/new", refusal: refused + "@/data"},
+		{name: "volume is missing", files: "data/store/a,data/data-location=@/new", variable: "@/new", want: "@/new", refusal: refused + "@/data"},
+		{name: "only an old secret", files: "data/admin-secret", variable: "@/new", want: "@/data", warning: kept},
+		{name: "old volume beside the default", files: "linnet-data/store/a,data/store/a", want: "@/data", refusal: refused + "@/linnet-data"},
+		{name: "old volume beside an empty directory", files: "linnet-data/store/a,data/linnet-data/.keep", want: "@/linnet-data", warning: kept},
+		{name: "old relative path beside an empty directory", files: "state/store/a,data/state/.keep", variable: "state", want: "@/state", warning: kept},
+		{name: "Mosquitto, old command", files: "linnet-data/store/a," + mosquitto + "@/mosquitto/data", want: "@/linnet-data", warning: kept},
+		{name: "Mosquitto, both", files: "data/store/a,mosquitto/data/linnet/store/a," + mosquitto + "@/mosquitto/data", want: "@/mosquitto/data/linnet", refusal: refused + "@/data"},
 		{name: "setting was lost", files: "new/store/a,data/data-location=@/new", want: "@/new", warning: kept},
 		{name: "setting is the default again", files: "new/store/a,data/admin-secret,data/data-location=@/new", variable: "@/data", want: "@/new", warning: kept},
 		{name: "directory was moved back", files: "data/store/a,data/data-location=@/new", want: "@/data"},
@@ -93,6 +101,9 @@ func TestInstalledDataDirectory(t *testing.T) {
 			if cfg.DataDir != expand(tt.want) || !strings.Contains(warnings, expand(tt.warning)) || tt.warning == "" && warnings != "" {
 				t.Errorf("got %s with the warnings %q", cfg.DataDir, warnings)
 			}
+			if err := cfg.CheckDataDir(); (err != nil) != (tt.refusal != "") || err != nil && !strings.Contains(err.Error(), expand(tt.refusal)) {
+				t.Errorf("got the refusal %v", err)
+			}
 			if found := config.FindData(); tt.flags == "" && cfg.Imported == nil && found != cfg.DataDir {
 				t.Errorf("commands use %s", found)
 			}
@@ -100,8 +111,18 @@ func TestInstalledDataDirectory(t *testing.T) {
 	}
 }
 
+func TestBrokerRefusesToIgnoreData(t *testing.T) {
+	expand := imageWith(t, "data/store/a", "linnet-data/store/a", "c.yaml=listeners: [{address: '127.0.0.1:0'}]\nadmin: {address: 'off'}")
+	for _, command := range []string{"config check @/c.yaml", "serve -c @/c.yaml"} {
+		var out strings.Builder
+		if code := Main(strings.Fields(expand(command)), nil, &out, &out); code != 1 || !strings.Contains(out.String(), expand("using @/data would ignore a broker's data in @/linnet-data")) {
+			t.Errorf("%s exits with %d: %s", command, code, &out)
+		}
+	}
+}
+
 func TestCommandsFindInstalledData(t *testing.T) {
-	expand := imageWith(t, "data/data-location=@/flag\n", "flag/admin-secret")
+	expand := imageWith(t, "data/data-location=@/flag\n", "flag/admin-secret", "data/store/a")
 	if got := config.FindData(); got != expand("@/flag") {
 		t.Errorf("the broker's directory is not found: %s", got)
 	}
