@@ -261,6 +261,9 @@ func (n *Node) dialRaft(ctx context.Context, to string, k kind) (net.Conn, error
 			return nil, err
 		}
 	}
+	if err := checkRelease(to, r.Release); err != nil {
+		return nil, err
+	}
 	if !n.sameGeneration(r) {
 		return nil, fmt.Errorf("%s: %w", to, errGeneration)
 	}

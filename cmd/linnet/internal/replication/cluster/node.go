@@ -212,7 +212,7 @@ func (n *Node) startRaft() (err error) {
 	if err != nil {
 		return err
 	}
-	n.trans = &transport{grant: &n.grant, name: n.opts.Address, rpcs: make(chan raft.RPC), stop: n.stop, grantDuration: n.grantDuration(), isReachable: n.isReachable, mayCampaign: n.mayCampaign, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	n.trans = &transport{grant: &n.grant, name: n.opts.Address, rpcs: make(chan raft.RPC), stop: n.stop, grantDuration: n.grantDuration(), isReachable: n.isReachable, isTooOld: n.runsOldRelease, mayCampaign: n.mayCampaign, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: streams{queue: n.port.queues[kindRaft], dial: n.dialRaft}, MaxPool: maxPool, Timeout: time.Minute, Logger: newRaftLog(n.opts.Logger),
 		MaxRPCsInFlight: 1, // with more, a follower that rejects entries may block the sender forever (hashicorp/raft#612)
 	})}

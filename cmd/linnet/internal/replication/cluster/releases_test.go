@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/hashicorp/raft"
 )
 
 func TestStartBesideAnEarlierRelease(t *testing.T) {
@@ -15,14 +17,14 @@ func TestStartBesideAnEarlierRelease(t *testing.T) {
 		others  []string
 		refused bool
 	}{
-		{[]string{"0.7.0", "0.7.0"}, true},
-		{[]string{"0.8.0-dev-79f3de53", "0.7.0"}, true},
-		{[]string{"0.8.0-dev-79f3de53", "0.8.1"}, false},
-		{[]string{"0.7.0", "0.9.0"}, false},
+		{[]string{"0.8.0", "0.8.0"}, true},
+		{[]string{"0.9.0-dev-d4ce673b", "0.8.0"}, true},
+		{[]string{"0.9.0-dev-d4ce673b", "0.9.1"}, false},
+		{[]string{"0.8.0", "0.10.0"}, false},
 	} {
 		t.Run(fmt.Sprint(tt.others), func(t *testing.T) {
 			t.Parallel()
-			own := Options{Address: "own:1", Release: "0.9.0"}
+			own := Options{Address: "own:1", Release: "0.10.0"}
 			for _, release := range tt.others {
 				g := newGroup(t, t.TempDir(), 1, noTimeout)
 				g.opts[0].Release = release
@@ -36,6 +38,41 @@ func TestStartBesideAnEarlierRelease(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node that returns with an old release gets no reports and no entries, until it is upgraded.
+func TestDataNodeOfAnOldReleaseIsRefused(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
+		quick(i, o)
+		o.Release = "0.10.0"
+	})
+	g.start(0, 1, 2)
+	defer g.stop(0, 1, 2)
+	g.writeToAll("a", 1)
+	g.stop(2)
+	g.opts[2].Release = "0.8.0"
+	g.start(2)
+	old := g.nodes[2]
+	for _, n := range g.nodes[:2] {
+		eventually(t, "the refusal", func() bool { return n.runsOldRelease(old.opts.Address) })
+		if _, err := probe(t.Context(), old.dial, &old.opts, n.opts.Address); err == nil {
+			t.Error("the old node gets a report")
+		}
+		answer := make(chan raft.RPCResponse, 1)
+		heartbeat := raft.RPC{Command: &raft.AppendEntriesRequest{ID: []byte(old.opts.Address)}, RespChan: answer}
+		if !n.trans.refuseOldRelease(heartbeat) || !strings.Contains(fmt.Sprint((<-answer).Error), OldReleaseRemedy) {
+			t.Error("the old node's heartbeat is accepted")
+		}
+	}
+	leader := g.nodes[g.write("b", 1)]
+	if got := old.raft.LastIndex(); got >= leader.raft.LastIndex() {
+		t.Errorf("the old node has received entry %d", got)
+	}
+	g.stop(2)
+	g.opts[2].Release = PreviousRelease
+	g.start(2)
+	g.expectAgreement()
 }
 
 func TestConnectionWithoutHandshake(t *testing.T) {
@@ -58,7 +95,7 @@ func TestEdgeNodeOfAnOldReleaseIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	err = json.NewEncoder(conn).Encode(EdgeStatus{Name: "edge", Release: "0.7.0"})
+	err = json.NewEncoder(conn).Encode(EdgeStatus{Name: "edge", Release: "0.8.0"})
 	for lines := bufio.NewReaderSize(conn, maxReportSize); err == nil; {
 		_, err = readView(conn, lines)
 	}

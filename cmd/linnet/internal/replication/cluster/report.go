@@ -152,10 +152,13 @@ func (n *Node) poll(o *peer) {
 		defer o.mu.Unlock()
 		if err != nil && o.err == nil {
 			o.unreachableSince, o.compared = time.Now(), 0 // it may return with another directory
+		}
+		switch {
+		case isOldRelease(err) && !isOldRelease(o.err):
+			n.opts.Logger.Error("unsupported release on a cluster node; stop that node", "machine", o.address, "err", err)
+		case err != nil && o.err == nil, isMismatch(err) && !isMismatch(o.err):
 			n.opts.Logger.Warn("cluster node unreachable", "machine", o.address, "err", err)
-		} else if isMismatch(err) && !isMismatch(o.err) {
-			n.opts.Logger.Warn("cluster node unreachable", "machine", o.address, "err", err)
-		} else if err == nil && o.err != nil {
+		case err == nil && o.err != nil:
 			n.opts.Logger.Info("cluster node reachable again", "machine", o.address)
 		}
 		o.busy, o.err = false, err
@@ -175,12 +178,15 @@ func (n *Node) exchange(o *peer) (err error) {
 	}
 	request, term := n.ownReport(), n.leadingTerm()
 	asked, askedAt := bootTime(), time.Now()
-	if term != nil {
+	if term != nil && !n.runsOldRelease(o.address) { // it would relay its clients to this node
 		request.Term, request.Complete = term.number, n.leasedCommitIndex(term)
 	}
 	answer, err := roundTrip(o.conn, o.lines, request, n.opts.Timeout)
 	if err == nil { // either node may have joined a cluster since the handshake
 		err = nodeID{Cluster: request.Cluster, Node: o.address}.check(nodeID{Cluster: answer.Cluster, Node: answer.Machine})
+	}
+	if err == nil {
+		err = checkRelease(o.address, answer.Release)
 	}
 	if err != nil {
 		_ = o.conn.Close()
@@ -236,9 +242,6 @@ func (n *Node) recordReport(o *peer, answer report, asked time.Time) {
 	defer o.mu.Unlock()
 	if answer.Hangs && !o.report.Hangs {
 		n.opts.Logger.Warn("disk stalled on a cluster node; repair or replace it", "machine", o.address)
-	}
-	if err := checkRelease(o.address, answer.Release); err != nil && answer.Release != o.report.Release {
-		n.opts.Logger.Error("unsupported release on a cluster node; stop that node", "machine", o.address, "err", err)
 	}
 	o.trackApplied(&answer)
 	o.report, o.lastHeard = answer, now
@@ -298,6 +301,10 @@ func (n *Node) serveReports() {
 			for {
 				var request report
 				if err := readReport(lines, &request); err != nil {
+					return
+				}
+				if err := checkRelease(request.Machine, request.Release); err != nil { // without a report, it opens no Raft connection
+					n.port.logRefusal(conn, err)
 					return
 				}
 				if err := json.NewEncoder(conn).Encode(n.answer(request)); err != nil {

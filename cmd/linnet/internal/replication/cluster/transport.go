@@ -24,12 +24,14 @@ type transport struct {
 	raft          atomic.Pointer[raft.Raft] // nil during startup
 	silent        atomic.Bool               // send nothing to followers, see Node.stepDownSilently
 	isReachable   func(node string) bool    // whether a node answered the last poll
+	isTooOld      func(node string) bool    // whether a node's release is refused; nil if none is
 	mayCampaign   func() error              // why this node could not serve as the leader
 }
 
 var (
 	errLeaseGranted = errors.New("this node has granted a lease to the leader and cannot vote for another node yet")
 	errSilent       = errors.New("this node is stepping down because its disk is stalled")
+	errOldRelease   = errors.New("a node's release is too old for this cluster; " + OldReleaseRemedy)
 )
 
 // Consumer delivers the requests of the other nodes.
@@ -40,6 +42,9 @@ func (t *transport) filter() {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
+			if t.refuseOldRelease(rpc) {
+				continue
+			}
 			if vote, ok := rpc.Command.(*raft.RequestVoteRequest); ok &&
 				!t.grant.allows(string(vote.ID), vote.Term, vote.LeadershipTransfer, time.Now()) {
 				rpc.Respond(&raft.RequestVoteResponse{ProtocolVersion: raft.ProtocolVersionMax}, nil)
@@ -60,6 +65,17 @@ func (t *transport) filter() {
 			return
 		}
 	}
+}
+
+// refuseOldRelease answers a request with an error if its sender's release is too old, and reports whether it did. Such a node
+// connects without asking for a report if it had one just before this node was upgraded.
+func (t *transport) refuseOldRelease(rpc raft.RPC) bool {
+	request, ok := rpc.Command.(raft.WithRPCHeader)
+	if !ok || t.isTooOld == nil || !t.isTooOld(string(request.GetRPCHeader().ID)) {
+		return false
+	}
+	rpc.Respond(nil, errOldRelease)
+	return true
 }
 
 // ignoreSilentLeader makes Raft answer a candidate as if it knew no leader, if the leader has been silent.
@@ -94,6 +110,9 @@ func (t *transport) deliver(rpc raft.RPC) {
 // successor's term.
 func (t *transport) SetHeartbeatHandler(answer func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		if t.refuseOldRelease(rpc) {
+			return
+		}
 		beat, ok := rpc.Command.(*raft.AppendEntriesRequest)
 		if r := t.raft.Load(); ok && r != nil && r.State() == raft.Follower && beat.Term <= r.CurrentTerm() {
 			answer(rpc)
@@ -110,6 +129,9 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, entri
 	}
 	if entries.PrevLogEntry > 0 { // not a heartbeat
 		t.awaitPeer(string(id), entries.Term)
+	}
+	if t.isTooOld != nil && t.isTooOld(string(id)) { // it may have returned before its last report became stale
+		return errOldRelease
 	}
 	return t.NetworkTransport.AppendEntries(id, to, entries, answer)
 }

@@ -18,11 +18,11 @@ func TestChangeNeedsTheReleaseOfItsSettings(t *testing.T) {
 		first, release string
 		refused        bool
 	}{
-		{"0.9.0", "0.8.0-dev-79f3de53", true},
-		{"0.8.0", "0.8.0-dev", false},
-		{"0.8.0", "0.10.1", false},
-		{"0.8.0", "", false}, // every node has the previous release
-		{"", "0.8.0", true},
+		{"0.10.0", "0.9.0-dev-d4ce673b", true},
+		{"0.9.0", "0.9.0-dev", false},
+		{"0.9.0", "0.10.1", false},
+		{"0.9.0", "", false}, // every node has the previous release
+		{"", "0.9.0", true},
 		{"", cli.Release(), false},
 	} {
 		err := checkReleases([]config.Feature{{Name: "a.b", Release: tt.first}}, []cluster.Machine{{Address: "n:1", Release: tt.release, Vote: true}}, nil)

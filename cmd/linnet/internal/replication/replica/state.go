@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/rest"
@@ -241,7 +240,7 @@ func nodeProblems(s *cluster.Status, m *cluster.Machine, state string) (all []st
 			all = append(all, fmt.Sprintf(format, args...))
 		}
 	}
-	if errors.As(m.Err, new(*cluster.MismatchError)) {
+	if errors.As(m.Err, new(*cluster.MismatchError)) || errors.As(m.Err, new(*cluster.ReleaseError)) {
 		return []string{m.Err.Error()}
 	}
 	switch state {
@@ -267,9 +266,7 @@ func nodeProblems(s *cluster.Status, m *cluster.Machine, state string) (all []st
 	say(m.Config != "", "%s", strings.ReplaceAll(m.Config, "\n", "; "))
 	say(m.Ahead.Abs() > clockTolerance, "clock differs by %s from %s; synchronize both with NTP", m.Ahead.Abs().Round(time.Millisecond), own.Address)
 	all = slices.Concat(all, expiryProblem("cluster connections", m.Expires), expiryProblem("clients", m.Clients), fileLimitProblem(m.Load))
-	isTooOld := cli.IsBefore(m.Release, cluster.PreviousRelease)
-	say(isTooOld, "running release %s, which cannot be in a cluster with %s; stop the node, and upgrade it", m.Release, own.Release)
-	say(m.Release != own.Release && !isTooOld, "running release %s, but %s runs %s; upgrade the older node", m.Release, own.Address, own.Release)
+	say(m.Release != own.Release, "running release %s, but %s runs %s; upgrade the older node", m.Release, own.Address, own.Release)
 	say(len(m.Differs) > 0, "settings differ from %s; make these sections identical: %s", own.Address, strings.Join(m.Differs, ", "))
 	say(!m.Listed, "not listed in cluster.machines on %s, so the node is dropped from the cluster if it stays offline; add it there", own.Address)
 	return all

@@ -114,6 +114,12 @@ func TestClusterProblems(t *testing.T) {
 			[]string{"b:1: running release 2, but a:1 runs 1"},
 		},
 		{
+			"refused release", func(_ *cluster.Status, b *cluster.Machine) {
+				b.Err = &cluster.ReleaseError{Node: "b:1", Release: "0.8.0"}
+			}, "silent", 0,
+			[]string{"the cluster stops serving clients if one more", "b:1: node b:1 runs release 0.8.0, which cannot be in a cluster with this one; " + cluster.OldReleaseRemedy},
+		},
+		{
 			"settings", func(_ *cluster.Status, b *cluster.Machine) { b.Differs = []string{"access", "limits"} }, "follows", 1,
 			[]string{"b:1: settings differ from a:1; make these sections identical: access, limits"},
 		},
