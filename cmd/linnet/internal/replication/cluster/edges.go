@@ -70,7 +70,6 @@ type view struct {
 	Answers time.Duration `json:"answers,omitempty"` // see EdgeStatus.Sent
 
 	// As in report.
-	Named       bool   `json:"named,omitempty"`
 	Cluster     string `json:"cluster,omitempty"`
 	Credentials string `json:"credentials,omitempty"`
 }
@@ -209,7 +208,7 @@ func (n *Node) view() (view, <-chan struct{}) {
 	n.mu.Unlock()
 	v := view{Machine: n.opts.Address, Machines: []string{n.opts.Address}, Leader: leader, Generation: n.generation.Load().number, Term: term}
 	v.Leased = leader == n.opts.Address && n.SeesLease()
-	v.Named, v.Cluster, v.Credentials = true, n.ClusterID(), n.opts.TLS.Current().Digest
+	v.Cluster, v.Credentials = n.ClusterID(), n.opts.TLS.Current().Digest
 	for _, o := range n.allPeers() {
 		v.Machines = append(v.Machines, o.address)
 	}

@@ -86,6 +86,9 @@ func (n *Node) Lineage() string {
 
 func (n *Node) id() nodeID { return nodeID{Cluster: n.ClusterID(), Node: n.opts.Address} }
 
+// anyCluster is the cluster ID of a dialer that has no data.
+func anyCluster() string { return "" }
+
 // withHandshake adds the handshake to a dialer.
 func withHandshake(dial dialer, cluster func() string) dialer {
 	return func(ctx context.Context, to string, k kind) (net.Conn, error) {
@@ -134,16 +137,15 @@ func (e *Edge) clusterID() string {
 
 var errUnnamed = errors.New("the node sends no handshake, so it runs release 0.4 or earlier; " + OldReleaseRemedy)
 
-// accept answers the handshake of an incoming connection, and returns an error if the connection is refused. Two kinds
-// need none: an edge node does not know whom it asks for the list of data nodes, and after a failed handshake, release 0.8
-// requests a report to find out why.
+// accept answers the handshake of an incoming connection, and returns an error if the connection is refused. Only an edge
+// node may omit it, since it does not know whom it asks for the list of data nodes.
 func (n *Node) accept(c *portConn, k kind) error {
 	refusal := n.admit(c, k&^kindNamed)
 	if k&kindNamed == 0 {
 		if refusal != nil && k == kindJoin {
 			_ = json.NewEncoder(c).Encode(view{Refused: refusal.Error()}) // the edge node may have gone
 		}
-		if refusal == nil && k != kindJoin && k != kindReport {
+		if refusal == nil && k != kindJoin {
 			return errUnnamed
 		}
 		return refusal

@@ -74,7 +74,7 @@ func TestCertificates(t *testing.T) {
 		o := g.opts[leader]
 		o.Timeout = time.Minute // for the refusal to come
 		stranger.use(&o)
-		_, err := probe(t.Context(), newPort(o.TLS).dial, &o, o.Address)
+		_, err := probe(t.Context(), withHandshake(newPort(o.TLS).dial, anyCluster), &o, o.Address)
 		if timeout, ok := errors.AsType[net.Error](err); err == nil || ok && timeout.Timeout() {
 			t.Errorf("%s: %v; want the connection to be refused", name, err)
 		}

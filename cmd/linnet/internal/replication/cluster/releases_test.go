@@ -78,7 +78,7 @@ func TestDataNodeOfAnOldReleaseIsRefused(t *testing.T) {
 func TestConnectionWithoutHandshake(t *testing.T) {
 	t.Parallel()
 	n := &Node{opts: Options{AllowJoin: true}}
-	for k, want := range map[kind]error{kindRaft: errUnnamed, kindMux: errUnnamed, kindLink: errUnnamed, kindReport: nil, kindJoin: nil} {
+	for k, want := range map[kind]error{kindRaft: errUnnamed, kindMux: errUnnamed, kindLink: errUnnamed, kindReport: errUnnamed, kindJoin: nil} {
 		if err := n.accept(new(portConn), k); !errors.Is(err, want) {
 			t.Errorf("kind %c: got %v, want %v", k, err, want)
 		}

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/linnetmq/linnet/internal/edge"
 )
 
 // report is the status that nodes exchange several times a second, as one line of JSON in each direction.
@@ -21,7 +19,6 @@ type report struct {
 	Release string    `json:"release,omitempty"`
 	Time    time.Time `json:"time"`
 
-	Link int  `json:"link,omitempty"` // the edge.Version of its links; release 0.8 opens none to a leader without it
 	Load Load `json:"load,omitzero"`
 
 	// Generation counts how often the cluster was forced to continue without lost nodes.
@@ -61,7 +58,6 @@ type report struct {
 	Checksum  checksum `json:"checksum,omitzero"`   // its latest one
 	Differing int      `json:"differing,omitempty"` // the number of nodes whose replicas differ from its own
 
-	Proposals   bool                   `json:"proposals,omitempty"` // always set; release 0.8 proposes nothing to a leader without it
 	StartedWith map[string]StartedWith `json:"started_with,omitempty"`
 
 	Credentials        string   `json:"credentials,omitempty"`         // the digest of its certificate and CAs
@@ -116,10 +112,9 @@ func (n *Node) ownReport() report {
 	n.reportChecksums(&r)
 	g := n.generation.Load()
 	r.Generation, r.Forced, r.Served, r.Noted = g.number, g.began, n.service.ago(time.Now()), n.servedBeforeStart
-	r.Unfit, r.Link = n.Unfit(), edge.Version
+	r.Unfit = n.Unfit()
 	r.MemoryKey = n.memoryKey.get()
 	r.Config, _ = n.configProblem.Load().(string)
-	r.Proposals = true
 	if parts := n.startedWith.Load(); parts != nil {
 		r.StartedWith = *parts
 	}
