@@ -61,6 +61,8 @@ func (n *Node) appliedBy(request *report) uint64 {
 	return o.applied
 }
 
+var errBlankLeader = errors.New("this node was elected although its data is incomplete; restart it, so that it catches up with the others")
+
 // checkRollback makes this node blank if it lacks a committed entry that a peer has seen it have. Its vote could
 // otherwise elect a leader that lacks the entry too.
 func (n *Node) checkRollback(had uint64) {

@@ -12,8 +12,8 @@
 // in transport.go). Grants from a quorum make a lease, measured from when they were requested (Term.Lease).
 // So at most one node holds a lease at a time, even if a leader was suspended.
 //
-// A node with an empty directory is "blank": it may have lost writes that it acknowledged, so it does not
-// vote, grant leases or stand for election until it has caught up (blank.go).
+// A node with an empty directory is "blank": it may have lost writes that it acknowledged, so it neither
+// votes nor grants leases until it has caught up.
 //
 // The other files:
 //

@@ -62,7 +62,6 @@ type Node struct {
 	served            atomic.Int64              // when servedKey was last written
 
 	fillTo        atomic.Uint64 // a blank node has caught up once it has applied this index
-	leaderSilent  atomic.Bool   // see checkLeaderContact
 	changing      atomic.Bool   // a membership change or leadership transfer is in progress
 	diskHung      atomic.Bool   // writes to this node's disk do not return
 	diskExhausted atomic.Bool   // there is no space even for deletions
@@ -216,11 +215,7 @@ func (n *Node) startRaft() (err error) {
 		Stream: streams{queue: n.port.queues[kindRaft], dial: n.dialRaft}, MaxPool: maxPool, Timeout: time.Minute, Logger: newRaftLog(n.opts.Logger),
 		MaxRPCsInFlight: 1, // with more, a follower that rejects entries may block the sender forever (hashicorp/raft#612)
 	})}
-	conf := n.raftConfig()
-	if n.grant.isBlank() {
-		conf.HeartbeatTimeout, conf.ElectionTimeout = noElection, noElection
-	}
-	r, err := raft.NewRaft(conf, n.state, recent, n.log, &snapshots{log: n.log, state: n.state}, n.trans)
+	r, err := raft.NewRaft(n.raftConfig(), n.state, recent, n.log, &snapshots{log: n.log, state: n.state, sender: n.opts.Address}, n.trans)
 	if err != nil {
 		return errors.Join(err, n.trans.Close())
 	}
@@ -389,7 +384,7 @@ func (n *Node) Leader() (address string, changed <-chan struct{}) {
 	if last.term > n.raft.CurrentTerm() { // Raft cannot persist the new term while the disk hangs
 		return last.node, changed
 	}
-	if n.leaderSilent.Load() || string(id) == n.opts.Address && !leads {
+	if string(id) == n.opts.Address && !leads {
 		return "", changed
 	}
 	return string(id), changed

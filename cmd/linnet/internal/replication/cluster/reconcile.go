@@ -70,7 +70,6 @@ func (n *Node) reconcile(peers []*peer) (settled bool) {
 		}
 		return false
 	}
-	n.checkLeaderContact()
 	n.withdrawIfSuperseded(own, peers)
 	n.recordService(peers)
 	n.compactLog()
@@ -95,9 +94,6 @@ func (n *Node) reconcile(peers []*peer) (settled bool) {
 // one to two times Options.Timeout, and then again after as long. The nodes are staggered by address to avoid
 // split votes. It reports whether an election may start soon.
 func (n *Node) triggerElection() (soon bool) {
-	if n.grant.isBlank() { // without any contact since the start, even noElection would have passed
-		return false
-	}
 	leader, _ := n.raft.LeaderWithID() // the silent leader is not a candidate
 	voters := slices.DeleteFunc(n.voters(), func(v string) bool { return v == string(leader) })
 	slices.Sort(voters)
@@ -211,6 +207,7 @@ func (o *peer) unreachableFor() time.Duration {
 func (n *Node) bootstrap() {
 	err := n.log.db.Apply(metaBatch(memberKey, bootstrapKey), true)
 	if err == nil {
+		n.grant.setBlank(false)
 		self := raft.Server{ID: raft.ServerID(n.opts.Address), Address: raft.ServerAddress(n.opts.Address)}
 		err = n.await(context.Background(), n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}}))
 	}
@@ -218,7 +215,7 @@ func (n *Node) bootstrap() {
 		n.fail(fmt.Errorf("bootstrap cluster: %w", err))
 		return
 	}
-	n.allowVoting()
+	n.trans.campaign()
 }
 
 func metaBatch(names ...string) *kv.Batch {

@@ -368,7 +368,7 @@ func (n *Node) markCaughtUp(g generation) {
 		return
 	}
 	n.generation.Store(&g)
-	n.allowVoting()
+	n.grant.setBlank(false)
 	n.opts.Logger.Info("this node has caught up with the cluster")
 }
 

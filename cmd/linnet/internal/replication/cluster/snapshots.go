@@ -23,10 +23,11 @@ import (
 // replica. When a node needs a snapshot, a copy of the replica is made from hard links. The copy may also
 // contain later entries, which that node applies again.
 type snapshots struct {
-	log   *logStore
-	state *state
-	extra kv.Batch      // written atomically with each snapshot
-	sent  atomic.Uint64 // numbers the copies
+	log    *logStore
+	state  *state
+	sender string        // this node's address; only Open needs it
+	extra  kv.Batch      // written atomically with each snapshot
+	sent   atomic.Uint64 // numbers the copies
 
 	mu sync.Mutex // held while the metadata is replaced
 }
@@ -127,7 +128,8 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if _, err := os.Stat(filepath.Join(s.state.dir, incomingDir)); err == nil {
 		return last, io.NopCloser(strings.NewReader("")), nil
 	}
-	if s.isObsolete() {
+	// Just after a start, isObsolete does not know the voters yet. But a snapshot whose only voter is not the leader is obsolete too.
+	if voters := votersIn(last.Configuration.Servers); s.isObsolete() || (len(voters) == 1 && voters[0] != s.sender) {
 		return nil, nil, fmt.Errorf("snapshot %s lists earlier voters, and is about to be replaced", id)
 	}
 	dir := filepath.Join(s.state.dir, fmt.Sprint("sent", s.sent.Add(1), partSuffix))

@@ -70,3 +70,32 @@ func TestCompactionDuringASnapshotInstall(t *testing.T) {
 type emptyReader func()
 
 func (f emptyReader) Read([]byte) (int, error) { f(); return 0, io.EOF }
+
+// The first snapshot of a cluster lists its founder as the only voter, and releases up to 0.7 did not replace it. With a new disk, the
+// founder would elect itself after installing that snapshot.
+func TestSnapshotWithAnotherSoleVoterIsNotSent(t *testing.T) {
+	t.Parallel()
+	o, err := newGroup(t, t.TempDir(), 3, noTimeout).opts[0].withDefaults()
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &Node{opts: o}
+	if err := n.openFiles(); err != nil {
+		t.Fatal(err)
+	}
+	defer n.closeFiles()
+	store := &snapshots{log: n.log, state: n.state, sender: o.Address}
+	for founder, isSent := range map[string]bool{o.Address: true, "other:1": false} {
+		voters := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(founder)}}}
+		if err := store.saveMeta(&raft.SnapshotMeta{ID: "first", Index: 3, Configuration: voters}); err != nil {
+			t.Fatal(err)
+		}
+		_, stream, err := store.Open("first")
+		if err == nil {
+			err = stream.Close()
+		}
+		if (err == nil) != isSent {
+			t.Errorf("founded by %s: %v", founder, err)
+		}
+	}
+}

@@ -190,3 +190,9 @@ func retryStaleConns(ask func() error) (err error) {
 	}
 	return err
 }
+
+// campaign starts an election immediately. It is only for a node that is the sole voter.
+func (t *transport) campaign() {
+	answer := make(chan raft.RPCResponse, 1)
+	t.deliver(raft.RPC{Command: &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax}, RespChan: answer})
+}
