@@ -36,14 +36,11 @@ type entry struct {
 	// See config_legacy.go.
 	Legacy   map[string]string `json:"legacy,omitempty"`
 	imported bool              // it has users that are not in the committed entry
-
-	// Upgraded is always set. Without it, a leader of release 0.8 would write the files of release 0.4 again.
-	Upgraded bool `json:"upgraded,omitempty"`
 }
 
 // next returns a copy with the following version.
 func (e *entry) next() *entry {
-	next := &entry{Format: entryFormat, Version: e.Version + 1, Parts: map[string]revisions.Part{}, Changes: e.Changes, Legacy: map[string]string{}, Upgraded: true}
+	next := &entry{Format: entryFormat, Version: e.Version + 1, Parts: map[string]revisions.Part{}, Changes: e.Changes, Legacy: map[string]string{}}
 	next.Defaults = e.Defaults
 	maps.Copy(next.Parts, e.Parts)
 	maps.Copy(next.Legacy, e.Legacy)

@@ -93,7 +93,7 @@ func TestLegacyFilesAreImportedOnce(t *testing.T) {
 	s.start(node)
 	cfg := s.lead(term)
 	s.expect("after a restart", cfg.Access.PasswordFile, bob)
-	if got := historyNames(cfg); got != "b" || !s.entry.Upgraded {
-		t.Errorf("the histories are %q, want b; upgraded: %t", got, s.entry.Upgraded)
+	if got := historyNames(cfg); got != "b" {
+		t.Errorf("the histories are %q, want b", got)
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 // A client whose handshake fails on a follower or an edge node never reaches the leader, which has the lists of refused
 // connections and certificates, and their alarms. So the node relays its failures in batches, each a JSON array. It drops
-// those that it cannot deliver, since a device that matters tries again. A leader of release 0.8 ignores them.
+// those that it cannot deliver, since a device that matters tries again.
 
 // handshakesEndpoint is the endpoint for failed handshakes. No listener can have this ID.
 const handshakesEndpoint = "\x00handshakes"

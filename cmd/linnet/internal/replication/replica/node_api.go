@@ -60,13 +60,9 @@ func (g *gateway) proposal(ctx context.Context) (p *Proposal, err error) {
 }
 
 // RelayedProposal returns what a reload of the follower that has relayed a request would propose. It is nil if no data node
-// has relayed it, if that node's files are invalid, or if it runs release 0.8.
+// has relayed it, or if that node's files are invalid.
 func RelayedProposal(ctx context.Context) (*Proposal, error) {
-	p, err := passBack(http.MethodGet, "/proposal", func(context.Context) (*Proposal, error) { return nil, nil })(ctx)
-	if errors.Is(err, errNoCallback) {
-		return nil, nil
-	}
-	return p, err
+	return passBack(http.MethodGet, "/proposal", func(context.Context) (*Proposal, error) { return nil, nil })(ctx)
 }
 
 // RelayedDifferences returns the differences from the files of the follower that has relayed a request, or nil if none has.

@@ -31,8 +31,7 @@ type RelayHeader struct {
 	Remote   string `json:"remote"` // the client's address
 	Local    string `json:"local"`  // where it connected
 
-	Callback bool `json:"callback,omitempty"` // always set; release 0.8 calls no node back without it
-	Own      bool `json:"own,omitempty"`      // the leader itself has accepted it, before its broker started
+	Own bool `json:"own,omitempty"` // the leader itself has accepted it, before its broker started
 }
 
 // errRelayHeader is returned for a length that a later release may use for another format.
@@ -337,7 +336,7 @@ func (r *relay) connect(listener string, client net.Conn, node string, leader ne
 
 func (r *relay) headerFor(listener string, client net.Conn, leader string) RelayHeader {
 	remote, local := client.RemoteAddr(), client.LocalAddr()
-	return RelayHeader{listener, remote.Network(), remote.String(), local.String(), true, leader == r.address}
+	return RelayHeader{listener, remote.Network(), remote.String(), local.String(), leader == r.address}
 }
 
 // awaitLeaderChange returns when a different node leads, done is closed, or this node stops. A former leader

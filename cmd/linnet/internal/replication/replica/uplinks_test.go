@@ -67,19 +67,18 @@ func TestRelayedListenerIsChecked(t *testing.T) {
 		if _, err := u.check.guardRelay(t.Context(), "l", conn); !errors.Is(err, errNoLink) {
 			t.Errorf("before the leader's settings are known: %v", err)
 		}
-		for _, matching := range []string{"", accessSettings(func() *config.Config { return cfg }, new(fileDigests), func() bool { return false })()} { // release 0.4 sends none
-			u.updateCheck(func(c *listenerCheck) { c.leader, c.current = matching, true })
-			client, conn := net.Pipe()
-			stop, err := u.check.guardRelay(t.Context(), "l", conn)
-			if err != nil {
-				t.Fatal(err)
-			}
-			u.updateCheck(func(c *listenerCheck) { c.leader = "{}" })
-			io.Copy(io.Discard, client) // until it is closed
-			stop()
-			if _, err := u.check.guardRelay(t.Context(), "l", conn); !errors.Is(err, errRefusedListener) {
-				t.Errorf("after the leader has removed the listener: %v", err)
-			}
+		matching := accessSettings(func() *config.Config { return cfg }, new(fileDigests), func() bool { return false })()
+		u.updateCheck(func(c *listenerCheck) { c.leader, c.current = matching, true })
+		client, conn := net.Pipe()
+		stop, err := u.check.guardRelay(t.Context(), "l", conn)
+		if err != nil {
+			t.Fatal(err)
+		}
+		u.updateCheck(func(c *listenerCheck) { c.leader = "{}" })
+		io.Copy(io.Discard, client) // until it is closed
+		stop()
+		if _, err := u.check.guardRelay(t.Context(), "l", conn); !errors.Is(err, errRefusedListener) {
+			t.Errorf("after the leader has removed the listener: %v", err)
 		}
 	})
 }
