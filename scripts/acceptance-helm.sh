@@ -14,7 +14,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 ARCH=$(go env GOARCH)
 [ -n "${NEW:-}" ] || scripts/dist.sh -o "${NEW:=$work/new}" "linux/$ARCH" >/dev/null
-[ -e "${OLD:=${ROOTS:-$PWD/bin/roots}/0.8.0}/SHA256SUMS" ] || scripts/dist.sh -o "$OLD" -r 79f3de53 "linux/$ARCH" >/dev/null
+[ -e "${OLD:=${ROOTS:-$PWD/bin/roots}/0.9.0}/SHA256SUMS" ] || scripts/dist.sh -o "$OLD" -r d4ce673b "linux/$ARCH" >/dev/null
 NEW=$(realpath "$NEW") OLD=$(realpath "$OLD")
 CHART=$(realpath "${CHART:-$(ls "$NEW"/linnet-*.tgz)}")
 export ARCH NEW OLD CHART LINNET_TEST_APART=1

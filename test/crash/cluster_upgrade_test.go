@@ -3,7 +3,6 @@ package crash
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -97,19 +96,7 @@ func configurationIsUpgraded(t *testing.T, earlier string) {
 		for _, key := range []string{"rules/a", "history/a", "bridges/a"} {
 			m.change(key, m.next()*m.random.IntN(2))
 		}
-		keys := []string{fmt.Sprint("bans/b", m.last), fmt.Sprint("keys/k", m.last)}
-		if leader.Program != earlier && s.nodes[2].Program == earlier { // that node could become the leader, and not know the user
-			m.eventually(func() error {
-				status, text := m.call(leader, http.MethodPut, "users/refused", map[string]string{"password": "a password"}, http.StatusServiceUnavailable)
-				if status/100 == 2 || !strings.Contains(text, "upgrade all data nodes first") {
-					return fmt.Errorf("adding a user: %d %s", status, text)
-				}
-				return nil
-			})
-		} else {
-			keys = append(keys, "users/a", fmt.Sprint("users/u", m.last))
-		}
-		for _, key := range keys {
+		for _, key := range []string{fmt.Sprint("bans/b", m.last), fmt.Sprint("keys/k", m.last), "users/a", fmt.Sprint("users/u", m.last)} {
 			m.changeIdentity(key)
 		}
 		m.verify()

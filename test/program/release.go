@@ -13,7 +13,7 @@ import (
 const releasesVariable = "LINNET_TEST_RELEASES"
 
 // PreviousRelease is the only release that this one runs beside, and rolls back to.
-const PreviousRelease = "0.8.0"
+const PreviousRelease = "0.9.0"
 
 // releases has a line with the version and the commit of each release. scripts/released.sh adds to it.
 //

@@ -70,7 +70,7 @@ func TestMoveUsersAfterRestore(t *testing.T) {
 	}
 }
 
-// During a rolling upgrade no file reverts the API's changes. Afterward the next one applies, but an outdated one does not.
+// Until the API's users are moved, no file reverts its changes. Afterward the next one applies, but an outdated one does not.
 func TestFilesWaitForTheMove(t *testing.T) {
 	t.Parallel()
 	p, written := managedPart(), Of([]byte(writtenUsers))

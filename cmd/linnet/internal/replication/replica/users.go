@@ -32,35 +32,18 @@ func (c *Configuration) SharedUsers(files *Files, access UserAccess) *SharedUser
 
 // Save replaces the file. Nothing changes until a quorum has the content.
 func (u *SharedUsers) Save(content []byte) error {
-	if err := u.checkReleases(); err != nil {
-		return unavailableError(err.Error() + `; to lock a user out meanwhile, use "linnet bans add"`)
-	}
 	return u.files.replace(datadir.APIUsersFile, content)
 }
 
-// checkReleases fails if a data node would lead without the file. One that has had users proves that all have been upgraded.
-func (u *SharedUsers) checkReleases() error {
-	present, err := u.config.optionalFile(datadir.APIUsersFile)
-	if err != nil {
-		return err
-	}
-	proof := u.config.committedFeatures
-	feature := []config.Feature{{Name: "users of the API in the data directory", Release: "0.9.0"}}
-	if present != nil && string(present) != datadir.NoAPIUsers {
-		proof = func() []config.Feature { return feature }
-	}
-	return checkReleases(feature, u.config.node.Status().Machines, proof)
-}
-
-// KeepMoving repeats Move until stop is called, because the last node may be upgraded at any time.
+// KeepMoving repeats Move until stop is called, because it fails while the disks are full.
 func (u *SharedUsers) KeepMoving() (stop func()) { return every(time.Second, u.Move) }
 
-// Move takes the changes that the API of release 0.8 or earlier made out of the committed password file, once all data nodes are
-// upgraded. Until then, that file can only be overridden.
+// Move takes the changes that the API of release 0.8 or earlier made out of the committed password file. Until that has
+// succeeded, the file can only be overridden.
 func (u *SharedUsers) Move() {
 	c := u.config
 	p := cmp.Or(c.published.Load(), new(entry)).Parts[config.GeneralPasswordFile]
-	if !p.Managed || u.checkReleases() != nil {
+	if !p.Managed {
 		return
 	}
 	err := u.access.AdoptUsers(p.UsersToMove())
