@@ -71,9 +71,6 @@ type ConfigEntries struct {
 	Entries  []ConfigEntry `json:"entries" nullable:"false" doc:"In file order."`
 }
 
-// LowerRetentionWarning is a warning of a test. The commands of release 0.8 recognize its text, so do not reword it.
-const LowerRetentionWarning = "A retention limit is lower than before. Saving permanently deletes the messages that exceed it."
-
 // ConfigEntryTest is the result of testing valid settings.
 type ConfigEntryTest struct {
 	OK       bool     `json:"ok" doc:"False if the target of a bridge cannot be reached."`

@@ -27,7 +27,7 @@ func WarningsIn(header http.Header) (messages []string) {
 
 // ConfirmHeader says that a person can be asked. With ConfirmEffects, a change that has any Effect fails with status 428, until
 // the header has the confirmation from that response. With ConfirmLockouts, only one that would lock devices out does.
-// Responses have the header with ConfirmEffects, because release 0.8 ignores that value.
+// Responses have the header with ConfirmEffects, because the commands of release 0.9 otherwise ask before every deletion.
 const (
 	ConfirmHeader   = "Linnet-Confirm"
 	ConfirmEffects  = "effects"

@@ -68,7 +68,7 @@ func consumerChangeWarnings(old, g *config.ConsumerGroup) (all []string) {
 		all = append(all, apitypes.NarrowerFilterWarning)
 	}
 	if isLower(g.MaximumAge, old.MaximumAge) || (isLower(g.MaximumBytes, old.MaximumBytes) && config.DeclaredPolicy(g.Policy, true) == "drop_oldest") {
-		all = append(all, apitypes.LowerRetentionWarning)
+		all = append(all, lowerRetentionWarning)
 	}
 	return all
 }

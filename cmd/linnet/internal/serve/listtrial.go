@@ -79,11 +79,13 @@ func historyWarnings(current, next []mqtt.MessageHistory, i int) (all []string) 
 	}
 	for _, old := range current {
 		if old.Name == h.Name && hasLowerLimit(h, old) {
-			all = append(all, apitypes.LowerRetentionWarning)
+			all = append(all, lowerRetentionWarning)
 		}
 	}
 	return all
 }
+
+const lowerRetentionWarning = "A retention limit is lower than before. Saving permanently deletes the messages that exceed it."
 
 // isLower compares two limits, of which 0 means unlimited.
 func isLower[T ~int | ~int64](limit, before T) bool {

@@ -275,7 +275,7 @@ func (c *apiClient) send(ctx context.Context, method, path string, query url.Val
 	if method == http.MethodGet || !isText && body != http.NoBody { // the sender of a stream calls confirmed itself
 		return c.sendTo(ctx, method, "/api/v1"+path, query, body, header)
 	}
-	err = c.confirmed(ctx, func() (err error) {
+	err = c.confirmed(func() (err error) {
 		if isText {
 			body = new(*text) // from the beginning
 		}
@@ -315,9 +315,6 @@ func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.V
 	resp, err := c.http.Do(r)
 	if err != nil {
 		return nil, c.unreachable(err)
-	}
-	if resp.Header.Get(apitypes.ConfirmHeader) != "" {
-		c.asker.brokerAsks.Store(true)
 	}
 	if warnings := apitypes.WarningsIn(resp.Header); warnings != nil {
 		c.warnings = append(c.warnings, warnings...)

@@ -3,10 +3,8 @@ package manage
 import (
 	"context"
 	"errors"
-	"net/http"
 	"net/url"
 	"slices"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -26,8 +24,7 @@ type asker struct {
 	insistsOn   []apitypes.EffectCode
 	alwaysShows bool // the effects are printed even if nobody is asked
 
-	header     string      // the apitypes.ConfirmHeader for the change in progress, if any
-	brokerAsks atomic.Bool // a response had that header
+	header string // the apitypes.ConfirmHeader for the change in progress, if any
 }
 
 // asking makes a command ask before its changes, and adds --yes.
@@ -50,13 +47,10 @@ func (a *asker) isInteractive() bool {
 }
 
 // confirmed calls request, which sends one change, and repeats it as long as the broker has a question that is answered with yes.
-func (c *apiClient) confirmed(ctx context.Context, request func() error) error {
+func (c *apiClient) confirmed(request func() error) error {
 	a := c.asker
 	if !a.enabled {
 		return request()
-	}
-	if err := c.confirmBlindly(ctx); err != nil {
-		return err
 	}
 	defer func() { a.header = "" }()
 	if a.isInteractive() || a.alwaysShows || !a.yes && a.insistsOn != nil {
@@ -73,22 +67,6 @@ func (c *apiClient) confirmed(ctx context.Context, request func() error) error {
 		}
 		a.header = e.confirmation
 	}
-}
-
-// confirmBlindly asks before a deletion if the broker is of a release that would make it without a question.
-func (c *apiClient) confirmBlindly(ctx context.Context) error {
-	a := c.asker
-	deletes := slices.ContainsFunc(a.insistsOn, func(code apitypes.EffectCode) bool { return code.Kind() == apitypes.KindDelete })
-	if a.yes || a.brokerAsks.Load() || !deletes {
-		return nil
-	}
-	if err := c.call(ctx, http.MethodGet, "/health", nil, nil, nil); err != nil && !errors.As(err, new(*apiError)) || hasStatus(err, http.StatusUnauthorized) {
-		return err
-	}
-	if a.brokerAsks.Load() {
-		return nil
-	}
-	return confirm(a.std, "linnet: this may delete data, and the broker's release cannot say how much. Continue?")
 }
 
 // ask returns an error unless the effects are accepted.

@@ -82,7 +82,7 @@ func (im *userImport) run(ctx context.Context, api *apiClient, files []string) e
 	if info, err := os.Stat(files[0]); err != nil || !info.Mode().IsRegular() { // a pipe cannot be read twice
 		return im.send(ctx, api, files, &settings)
 	}
-	return api.confirmed(ctx, func() error { return im.send(ctx, api, files, &settings) })
+	return api.confirmed(func() error { return im.send(ctx, api, files, &settings) })
 }
 
 func (im *userImport) send(ctx context.Context, api *apiClient, files []string, settings *userdb.Settings) error {

@@ -64,9 +64,7 @@ func (c objectCommands) passwd() *cobra.Command {
 				return cli.Usagef("--keep-old must be between 0 and 90d")
 			}
 			err := editResource(ctx, api, c.path(args[0]), func(o *databaseObject) error {
-				if keepOld > 0 || !o.OldUntil.IsZero() { // earlier releases refuse the field
-					o.KeepOldSeconds = new(int64(keepOld / time.Second))
-				}
+				o.KeepOldSeconds = new(int64(keepOld / time.Second))
 				if endOld {
 					return nil
 				}

@@ -62,7 +62,7 @@ func (r *routes) users() *collection[userdb.User, account] {
 		identify: func(u *userdb.User) (string, uint64) { return u.Name, u.Version },
 		view: func(u *userdb.User) account {
 			a := account{User: *u, HasPassword: u.PasswordHash != "", OldUntil: u.OldPasswordUntil}
-			a.PasswordHash, a.CertificatesFrom = "", time.Time{} // earlier commands cannot edit a user with an unknown field
+			a.PasswordHash, a.CertificatesFrom = "", time.Time{} // only exports have them
 			return a
 		},
 		parse: r.parseAccount,
