@@ -214,9 +214,6 @@ func (l *tenantLogins) bind(find func(name string) *mqtt.Tenant) error {
 		if t := find(key.Tenant); t != nil && key.TenantID != t.ID() && key.accepts(t) {
 			k.list[id] = &storedKey{Key: key.Key, Hash: key.Hash, TenantID: t.ID()}
 			k.list[id].used.Store(key.used.Load())
-			if key.isAccount() { // release 0.4.0 preserves only the date
-				k.list[id].Created = t.CreatedAt().UTC()
-			}
 		}
 	}
 	for id, a := range l.accounts {

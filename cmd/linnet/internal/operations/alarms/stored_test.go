@@ -37,7 +37,7 @@ func TestStateOfAnEarlierRelease(t *testing.T) {
 		if have := fmt.Sprint(n.notices, told(withoutMuted(n.list.Active()), began), "; ", told(n.list.Past(), began)); !strings.HasPrefix(have, "[+disk]disk -1h0m0s") || !strings.HasSuffix(have, "; rule_alarm r: t -50m0s--40m0s") {
 			t.Error(have)
 		}
-		var inline struct{ Alarms []apitypes.Alarm } // what 0.7.0 reads
+		var inline struct{ Alarms []apitypes.Alarm } // few alarms need no records of their own
 		text, _ := n.book.Get(stateKey)
 		if left, _ := n.book.Get(stale.Key); json.Unmarshal(text, &inline) != nil || len(inline.Alarms) < 3 || left != nil {
 			t.Errorf("the store has %s and %s", text, left)
