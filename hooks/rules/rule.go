@@ -181,9 +181,6 @@ func (r *Rule) check(o *HookOptions) error {
 	return nil
 }
 
-// HasState reports whether the rule has a window, or calls such as changed() and latest().
-func (r *Rule) HasState() bool { return r.state != nil }
-
 // hasGroups reports whether the rule keeps state for each topic, or each value of Per.
 func (r *Rule) hasGroups() bool { return len(r.calls) > 0 || r.window != nil }
 

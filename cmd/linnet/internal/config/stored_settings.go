@@ -64,12 +64,6 @@ func (c *Config) Settings() (all []apitypes.Setting) {
 	return all
 }
 
-// IsSet reports whether a setting is given somewhere, even if it has its default value.
-func (c *Config) IsSet(key string) bool {
-	_, given := c.positions[key]
-	return given
-}
-
 // sourceAt returns the source of a value that is not a default.
 func (c *Config) sourceAt(place Place) string {
 	switch {

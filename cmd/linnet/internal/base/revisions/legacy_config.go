@@ -91,19 +91,6 @@ func (h ConfigHistory) MayHaveRememberKey() bool {
 	})
 }
 
-// ChangesToMove returns the IDs of the saved changes that the file of cfg has, and the deployed one lacks.
-func ChangesToMove(cfg *config.Config) (ids []string, err error) {
-	h, err := LoadConfigHistory(cfg.DataDir)
-	if err != nil || !h.hasSavedChangesIn(cfg) {
-		return nil, err
-	}
-	deployed, _ := h.baseOf("")
-	for _, s := range (config.StoredChanges{}).Replayed(h.Saved, cfg.FileName, deployed, cfg.Text()) {
-		ids = append(ids, s.ID())
-	}
-	return ids, nil
-}
-
 // MoveSavedChanges stores the changes that an earlier release has saved in the file of cfg, and gives that file the content that the
 // operator has last supplied. It returns the same settings, or cfg itself if that would lose an edit or move nothing. The caller holds
 // the lock on the data directory. check validates a configuration.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -132,19 +131,6 @@ func TestEditInPlaceReplacesSavedChange(t *testing.T) {
 		check(t, os.WriteFile(path, []byte(text), 0o600))
 		if cfg := startWith(t, path, false); cfg.Limits.MaximumClients != 8 {
 			t.Errorf("with %q, the limit is %d", text, cfg.Limits.MaximumClients)
-		}
-	}
-}
-
-func TestChangesToMove(t *testing.T) {
-	t.Parallel()
-	for life, contents := range earlierLives {
-		path := brokerWithSavedChanges(t, contents)
-		cfg, err := config.Parse(path, []byte(contents[0]), "LINNET_DATA_DIR="+filepath.Dir(path))
-		check(t, err)
-		want := []string{"admin.users/leaver", "limits.maximum_clients", config.GeneralPasswordFile}
-		if got, err := ChangesToMove(cfg); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%s: got %v, %v, want %v", life, got, err, want)
 		}
 	}
 }

@@ -138,17 +138,6 @@ func (a *AccessFiles) planLocked(dataDir, key string, content []byte) MovedUsers
 	return m
 }
 
-// UsersToMove returns what MoveUsers would move.
-func (a *AccessFiles) UsersToMove(dataDir, path string) (MovedUsers, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	key, content, err := a.readManagedLocked(path)
-	if key == "" {
-		return MovedUsers{}, err
-	}
-	return a.planLocked(dataDir, key, content), nil
-}
-
 // readManagedLocked returns no key unless the API of an earlier release has changed the file.
 func (a *AccessFiles) readManagedLocked(path string) (key string, content []byte, err error) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {

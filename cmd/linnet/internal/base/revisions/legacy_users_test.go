@@ -64,7 +64,8 @@ func TestMoveUsersAfterRestore(t *testing.T) {
 		a, err := OpenAccessFiles(dir, slog.New(slog.DiscardHandler))
 		check(t, err, os.WriteFile(path, []byte(file), 0o600), datadir.RecordRestore(dir))
 		a.histories[path] = history{Name: config.GeneralPasswordFile, Part: managedPart()}
-		if got, err := a.UsersToMove(dir, path); err != nil || !reflect.DeepEqual(got, want) {
+		var got MovedUsers
+		if err := a.MoveUsers(dir, path, func(m MovedUsers) error { got = m; return nil }); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: got %+v, %v", file, got, err)
 		}
 	}

@@ -214,15 +214,6 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 	return o, err
 }
 
-// HasState reports whether a valid rule remembers anything about topics or keys.
-func HasState(r *config.Rule) bool {
-	rule, err := (&rules.HookOptions{
-		Filters: r.Filters, Watch: r.Watch, Window: r.Window, Every: r.Every, When: r.When, Value: r.Value, Split: r.Split, Per: r.Per,
-		Sources: &rules.Sources{Lookup: func(string, string) ([]byte, error) { return nil, nil }},
-	}).Rule()
-	return r.Silence > 0 || (err == nil && rule.HasState())
-}
-
 // destinationsID identifies where a rule sends to, regardless of order and payloads. Silence timers store it, so the
 // format must not change.
 func destinationsID(r *config.Rule) string {

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"cmp"
-	"errors"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
@@ -91,13 +90,4 @@ func (c *Configuration) removeMovedUsersLocked(f config.SharedFile) {
 func (c *Configuration) managesUsers() bool {
 	p := cmp.Or(c.published.Load(), new(entry)).Parts[config.GeneralPasswordFile]
 	return p.Managed || p.MovedAt > 0
-}
-
-// UsersToMove returns what SharedUsers.Move would move, from a data node's directory.
-func UsersToMove(dataDir string) (revisions.MovedUsers, error) {
-	e, err := readEntryCopy(dataDir)
-	if err != nil {
-		return revisions.MovedUsers{}, errors.New("the cluster's password file is unknown")
-	}
-	return e.Parts[config.GeneralPasswordFile].UsersToMove(), nil
 }

@@ -46,9 +46,9 @@ type Report struct {
 }
 
 // oldestRelease is the first one whose installations the items describe completely.
-const oldestRelease datadir.Release = "0.8"
+const oldestRelease datadir.Release = "0.9"
 
-const earlierSteps = "the data still opens, but the earlier steps are only in the changelog and the upgrade check of release 0.8.0, commit 79f3de53"
+const earlierSteps = "the data still opens, but the earlier steps are only in the changelog and the upgrade check of release 0.9.0, commit d4ce673b"
 
 // Run checks an installation.
 func Run(ctx context.Context, in *Installation) Report {

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -53,13 +52,13 @@ func installationOf(t *testing.T, settings string, responses map[string]string) 
 }
 
 func TestPlainInstallation(t *testing.T) {
-	const earlier = "releases before 0.8"
+	const earlier = "releases before 0.9"
 	for _, tt := range []struct{ name, file, release, node, change, uninspected string }{
 		{name: "no data", file: "other", uninspected: "the effects of an upgrade"},
 		{name: "0.5 is running", file: datadir.LockFile, node: `{"version": "0.5.0"}`, change: earlier},
-		{name: "0.7 is recorded", file: datadir.LockFile, release: "0.7\n", change: earlier},
-		{name: "0.8 is running", file: datadir.LockFile, node: `{"version": "0.8.0-dev-79f3de53"}`},
-		{name: "0.8 is recorded", file: datadir.LockFile, release: "0.8\n"},
+		{name: "0.8 is recorded", file: datadir.LockFile, release: "0.8\n", change: earlier},
+		{name: "0.9 is running", file: datadir.LockFile, node: `{"version": "0.9.0-dev-d4ce673b"}`},
+		{name: "0.9 is recorded", file: datadir.LockFile, release: "0.9\n"},
 		{name: "unknown release", file: datadir.LockFile, uninspected: earlier},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -68,10 +67,6 @@ func TestPlainInstallation(t *testing.T) {
 				t.Fatal(err)
 			}
 			r := Run(t.Context(), installationOf(t, "data_dir: .", map[string]string{"/node": tt.node}))
-			if tt.file == datadir.LockFile {
-				tt.change = strings.TrimSuffix("session queues without a limit, memory budget, "+tt.change, ", ")
-				tt.uninspected = strings.TrimSuffix("scripts, monitoring and other programs, "+tt.uninspected, ", ")
-			}
 			if len(r.Blockers) > 0 || subjects(r.Changes) != tt.change || subjects(r.Uninspected) != tt.uninspected {
 				t.Errorf("got %q", r)
 			}
@@ -89,42 +84,9 @@ func subjects(lines []string) string {
 	return shortList(names)
 }
 
-func TestSetLimitsAreNotReported(t *testing.T) {
-	in := installationOf(t, "queues: {maximum_messages: 1000, durable_maximum_bytes: 256MiB}\nlimits: {memory_budget: 1GiB}", nil)
-	if r := run(t.Context(), in, oldestRelease, commonItems); r.Changes != nil {
-		t.Errorf("got %q", r.Changes)
-	}
-}
-
 func TestUpgradedLeaderHidesNoItems(t *testing.T) {
 	in := installationOf(t, "cluster: {address: 'a:1'}", map[string]string{"/node": fmt.Sprintf(`{"version": %q}`, datadir.CurrentRelease())})
 	if got := in.release(t.Context()); got != datadir.UnknownRelease {
 		t.Errorf("got %s", got)
-	}
-}
-
-func TestItems(t *testing.T) {
-	const (
-		limits, tenants = "shared limits of tenants", "tenants: {enabled: true}"
-		memory, webhook = "webhooks without a store", "webhooks: [{url: 'http://localhost', queue_size: 1}]\n"
-	)
-	for _, tt := range []struct{ settings, node, change, uninspected string }{
-		{settings: tenants, uninspected: limits},
-		{settings: tenants, node: "{}", uninspected: limits},
-		{settings: tenants, node: `{"store": {"created_at": "2026-12-01T00:00:00Z"}}`},
-		{settings: webhook},
-		{settings: webhook + "store: {engine: none}", change: memory},
-		{settings: "store: {engine: none}"},
-		{settings: "store: {engine: redis, redis_url: 'redis://a'}", node: "{}", change: "durability of Redis"},
-		{settings: "store: {engine: redis, redis_url: 'redis://a'}", node: `{"synced": true}`, uninspected: "durability of Redis"},
-		{settings: "bridges: [{name: a, filters: [a], queue: {maximum_bytes: 1GiB}, sql: {url: 'mysql://a/b', statement: x}}]", change: "MySQL bridges"},
-		{settings: "bridges: [{name: a, filters: [a], queue: {maximum_bytes: 1GiB}, sql: {url: 'postgres://a/b', statement: x}}]"},
-		{settings: "backups: {interval: 1h}", change: "scheduled backups"},
-		{settings: "backups: {interval: 1h, archive: true}"},
-	} {
-		r := run(t.Context(), installationOf(t, tt.settings, map[string]string{"/node": tt.node, "/store": tt.node, "/bans": "{}"}), oldestRelease, slices.Concat(generalItems, outsideItems))
-		if subjects(r.Changes) != tt.change || subjects(r.Uninspected) != tt.uninspected {
-			t.Errorf("%+v: got %q", tt, r)
-		}
 	}
 }
