@@ -4,11 +4,13 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
 )
 
-// gate is a net.Listener that can block the output of all its connections atomically.
+// gate is a listener that can block the output of all its connections atomically.
 type gate struct {
-	net.Listener
+	mqtt.Listener
 
 	mu     sync.RWMutex // read-locked while a connection writes
 	closed bool
@@ -17,7 +19,7 @@ type gate struct {
 	conns   map[*gated]struct{}
 }
 
-func newGate(l net.Listener) *gate { return &gate{Listener: l, conns: make(map[*gated]struct{})} }
+func newGate(l mqtt.Listener) *gate { return &gate{Listener: l, conns: make(map[*gated]struct{})} }
 
 // open lets connections through again.
 func (g *gate) open() {
@@ -52,17 +54,17 @@ func (g *gate) all() []*gated {
 	return conns
 }
 
-// Accept implements net.Listener.
-func (g *gate) Accept() (net.Conn, error) {
-	conn, err := g.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
+// Serve implements mqtt.Listener.
+func (g *gate) Serve(establish func(net.Conn) error) error {
+	return g.Listener.Serve(func(conn net.Conn) error { return establish(g.add(conn)) })
+}
+
+func (g *gate) add(conn net.Conn) *gated {
 	c := &gated{Conn: conn, gate: g}
 	g.connsMu.Lock()
 	defer g.connsMu.Unlock()
 	g.conns[c] = struct{}{}
-	return c, nil
+	return c
 }
 
 // gated is the broker's end of a connection.

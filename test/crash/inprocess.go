@@ -30,10 +30,13 @@ type InProcess struct {
 	// CutOnly makes Kill only close the connections. The broker loses no state, so the Checker must find no
 	// violation.
 	CutOnly bool
+	// InMemory connects the clients without sockets, so that a run can use the fake time of testing/synctest.
+	InMemory bool
 
 	disk   *vfs.MemFS
 	server *mqtt.Server
 	gate   *gate
+	dial   dialer
 	kills  uint64
 
 	batched, skipped int64 // the writes of the servers that have been killed
@@ -52,11 +55,7 @@ func (b *InProcess) Start(context.Context) (func(context.Context) (net.Conn, err
 		}
 	}
 	b.gate.open()
-	address := b.gate.Addr().String()
-	return func(ctx context.Context) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "tcp", address)
-	}, nil
+	return b.dial, nil
 }
 
 // serve creates and starts a server.
@@ -78,12 +77,9 @@ func (b *InProcess) serve() (err error) {
 			return err
 		}
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0") //nolint:noctx // does not wait
-	if err != nil {
-		return err
-	}
-	b.gate = newGate(l)
-	if err := s.AddListener(listeners.NewNet("crash", b.gate)); err != nil {
+	l, dial := b.newListener()
+	b.gate, b.dial = newGate(l), dial
+	if err := s.AddListener(b.gate); err != nil {
 		return err
 	}
 	if err := s.Serve(); err != nil {
@@ -91,6 +87,18 @@ func (b *InProcess) serve() (err error) {
 	}
 	b.server = s
 	return nil
+}
+
+func (b *InProcess) newListener() (mqtt.Listener, dialer) {
+	if b.InMemory {
+		l := listeners.NewMemory("crash")
+		return l, l.Dial
+	}
+	l := listeners.NewTCP("crash", "127.0.0.1:0", nil)
+	return l, func(ctx context.Context) (net.Conn, error) {
+		var d net.Dialer
+		return d.DialContext(ctx, "tcp", l.Address())
+	}
 }
 
 // Kill implements [Broker].
