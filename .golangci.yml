@@ -4,6 +4,9 @@
 # by test/arch.
 version: "2"
 
+run:
+  build-tags: [acceptance] # also lint the tests that CI does not run
+
 linters:
   default: none
   enable:

@@ -13,6 +13,6 @@ done
 export JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 ERL_FLAGS='+S 1:1 +sbwt none +sbwtdcpu none +sbwtdio none'
 run() { ${GO:-go} test -tags acceptance -count 1 -run '^TestRepairs' -parallel 16 -timeout 30m -v "$@"; }
 status=0
-run "$@" ./hooks/bridge/{broker,kafka,rabbitmq,sql,webhook} || status=1
+run "$@" ./hooks/bridge/broker ./hooks/bridge/kafka ./hooks/bridge/rabbitmq ./hooks/bridge/sql ./hooks/bridge/webhook || status=1
 run -exec 'unshare --net --mount' "$@" ./hooks/bridge/rocketmq || status=1
 exit $status

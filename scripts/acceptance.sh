@@ -3,6 +3,7 @@
 # It skips the parts that have passed on the same source, continues after a failed one, and ends with a table of all parts.
 #   AGAIN=1      also runs the parts that have passed
 #   SHORTENED=1  runs a tenth of each random search, from a new seed or from SEED
+#   SMALL=1      runs the tests at their smallest size, as a check before finishing a change
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 export GO=${GO:-go}
@@ -17,18 +18,37 @@ fuzz_time=60s
 core=(./mqtt ./mqtt/tests/...) # the tests of package mqtt
 
 # long runs the long versions of the tests that match a pattern.
-long() { LINNET_LONG=1 "$GO" test -count 1 -timeout 90m -v -run "$@" "${flags[@]}"; }
+long() { LINNET_LONG=$((1 - ${SMALL:-0})) "$GO" test -count 1 -timeout 90m -v -run "$@" "${flags[@]}"; }
+
+# tests_in prints a pattern for the tests in the files that its input lists.
+tests_in() { echo "^($(xargs sed -nE 's/^func (Test[[:alnum:]_]+).*/\1/p' | paste -sd '|'))\$"; }
 
 # sized_tests prints a pattern for the tests in those files of some directories that use need.Size or need.Seeds.
-sized_tests() {
-	echo "^($(git grep -lE 'need\.(Size|Seeds)' -- "$@" | xargs sed -nE 's/^func (Test[[:alnum:]_]+).*/\1/p' | paste -sd '|'))\$"
-}
+sized_tests() { git grep -lE 'need\.(Size|Seeds)' -- "$@" | tests_in; }
+
+# files_of prints the files that have the line "//acceptance:part PART", among those that a pattern matches.
+files_of() { git grep --untracked -lE "^//acceptance:part $1\$" -- ":(glob)$2"; }
 
 with_own_store='OrderHistories|BatchedHistories|HistoriesWithBatching' # LINNET_TEST_STORE does not affect them
 histories="DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|GroupHistories|HistoriesOf.*Group|BridgeHistories|KeptConnectionHistories|LimitsExtend|StoppedSubscriberHistories|TestCommandHistories"
 configuration='CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)'
 
+# run runs a part's own script. Without one, it runs the tests that CI leaves to the part, and then those that it enlarges.
 run() {
+	local status=0 dir script=scripts/acceptance-$1.sh
+	if is_in "$1" 'openapi doors'; then
+		"$script"
+	elif [ -e "$script" ]; then
+		"$script" "${flags[@]}"
+	else
+		for dir in $(files_of "$1" '**/*_test.go' | sed 's|/[^/]*$||' | sort -u); do
+			long "$(files_of "$1" "$dir/*_test.go" | tests_in)" -tags acceptance "./$dir" || status=1
+		done
+		run_untagged "$1" && return $status
+	fi
+}
+
+run_untagged() {
 	case $1 in
 	regression) make regression ;;
 	fuzz) nice -n 19 scripts/fuzz.sh "$fuzz_time" ;;
@@ -44,20 +64,14 @@ run() {
 	tenants) long SeeTheirOwn "${core[@]}" ./cmd/linnet/internal/serve ;;
 	matrix) long . ./test/matrix -edge ;;
 	cluster) long 'TestCluster|TestRestartsAreInvisible|TestFailoverWithHistory|TestBatching|TestConsumerGroup|TestCommandsThrough' ./test/crash &&
-		long TestHistoriesOfLostReplies ./cmd/linnet/internal/replication/cluster &&
-		long TestMemoryOfAnIdleKept -tags acceptance ./internal/edge ;;
+		long TestHistoriesOfLostReplies ./cmd/linnet/internal/replication/cluster ;;
 	configuration) long "$configuration" ./cmd/linnet/internal/{serve,config,base/revisions,replication/replica} ./test/crash ;;
 	users) long TestUserDatabase ./test/crash ./test/released ;;
 	upgrade) long 'TestUpgrade|TestFormatRises|TestInstallations' ./test/crash ./test/released/... ;;
-	soak) long TestSoak -tags acceptance ./test/crash ;;
 	liveness) long TestLiveness ./test/crash ;;
 	bridges) long . ./test/crash/refusing ;;
-	sites) long . -tags acceptance ./test/crash/sites ;;
 	rabbitmq) long TestRefusedOverKills ./hooks/bridge/rabbitmq ;;
-	samba) scripts/install-test-needs.sh samba && long TestSamba -tags acceptance -exec 'unshare --net' ./cmd/linnet/internal/identity/ldapauth ;;
 	paho) make paho-cluster DIR="${PAHO:?must be a checkout of paho.mqtt.testing}" ;;
-	openapi | doors) "scripts/acceptance-$1.sh" ;;
-	*) "scripts/acceptance-$1.sh" "${flags[@]}" ;;
 	esac
 }
 
@@ -65,6 +79,7 @@ run() {
 custom_options() {
 	local name options=()
 	[ "${flags[*]}" = -v ] || options=("${flags[@]}")
+	[ "${SMALL:-}" != 1 ] || options+=(SMALL=1)
 	for name in NEW OLD CHART PLATFORMS RELEASED LINNET_TEST_{PROGRAM,PROGRAMS,FAULTS,SEED}; do
 		[ -z "${!name:-}" ] || options+=("$name=${!name}")
 	done
@@ -128,7 +143,7 @@ done
 flags=("$@")
 [ ${#parts[@]} -gt 0 ] || usage 2 >&2
 
-for name in AGAIN SHORTENED; do
+for name in AGAIN SHORTENED SMALL; do
 	[[ ${!name:-} =~ ^[01]?$ ]] || { echo "$name must be 0 or 1" >&2; exit 2; }
 done
 seed=${SEED:-}

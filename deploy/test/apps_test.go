@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part apps
+
 package deploytest
 
 import (

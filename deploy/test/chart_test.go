@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part install
+
 // Helm's engine brings the whole client of Kubernetes, which takes more than a minute to compile.
 
 package deploytest

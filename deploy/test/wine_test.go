@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part wine
+
 package deploytest
 
 import (

@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part cluster
+
 package edge_test
 
 import (

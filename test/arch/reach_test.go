@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A test that "make test-all" cannot reach proves nothing: neither by its tags nor in a module that
-// test/suite does not know.
+// A test that nothing runs proves nothing. That can be due to its tags, to a module that test/suite does not know,
+// or to a part of "make acceptance" that does not select it.
 func TestEveryTestIsReached(t *testing.T) {
 	t.Parallel()
 	root := os.DirFS("../..")
@@ -34,6 +34,9 @@ func TestEveryTestIsReached(t *testing.T) {
 		}
 		tests++
 		if why := unreached(string(src)); why != "" {
+			t.Errorf("%s: %s", name, why)
+		}
+		if why := unselected(root, name, string(src)); why != "" {
 			t.Errorf("%s: %s", name, why)
 		}
 		if module := moduleOf(root, path.Dir(name)); module != "." && !strings.Contains(string(parts), `module: "`+module+`"`) {

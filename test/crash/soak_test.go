@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part soak
+
 package crash
 
 import (

@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part repairs
+
 package broker_test
 
 import (

@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part kafka
+
 package kafka_test
 
 import (

@@ -1,5 +1,7 @@
 //go:build unix && acceptance
 
+//acceptance:part repairs
+
 package rabbitmq_test
 
 import (

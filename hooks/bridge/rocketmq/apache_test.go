@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part rocketmq
+
 package rocketmq_test
 
 import (

@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part repairs
+
 package webhook_test
 
 import (

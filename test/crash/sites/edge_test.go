@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part sites
+
 package sites
 
 import (

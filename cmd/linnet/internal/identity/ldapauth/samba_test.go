@@ -1,5 +1,7 @@
 //go:build acceptance && linux
 
+//acceptance:part samba
+
 package ldapauth
 
 import (

@@ -1,5 +1,7 @@
 //go:build acceptance
 
+//acceptance:part http
+
 package bridges
 
 import (
