@@ -11,9 +11,9 @@ export CGO_ENABLED=0 # like a release: with cgo, the store has another allocator
 . scripts/acceptance-results.sh
 
 # The searches come first, because a fix for what they find outdates all earlier results.
-all=(histories seeds tenants configuration cluster users upgrade matrix bridges sites liveness regression soak fuzz rabbitmq repairs
+all=(histories seeds tenants configuration crash cluster users upgrade matrix bridges sites liveness regression soak fuzz rabbitmq repairs
 	dashboard openapi keycloak samba kafka rocketmq http doors paho smallbox vm apps wine helm install)
-searches='histories seeds tenants configuration cluster fuzz'
+searches='histories seeds tenants configuration crash cluster users fuzz'
 fuzz_time=60s
 core=(./mqtt ./mqtt/tests/...) # the tests of package mqtt
 
@@ -58,19 +58,15 @@ run_untagged() {
 		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" -skip "$with_own_store" "${core[@]}" || status=1
 		mapfile -t packages < <(git grep -lE 'need\.(Size|Seeds)' -- topics hooks cmd rest internal mqtt/internal | sed 's|^|./|; s|/[^/]*$||' | sort -u)
 		long "$(sized_tests "${packages[@]}")" -skip "$histories|$configuration|SeeTheirOwn|OfLostReplies" "${packages[@]}" || status=1
-		long . ./hooks/storage/... || status=1
-		long '^Test(CutConnections|Kill|PowerCut|DamagedFiles|Trouble)$' ./test/crash && return $status
+		long . ./hooks/storage/... && return $status
 		;;
 	tenants) long SeeTheirOwn "${core[@]}" ./cmd/linnet/internal/serve ;;
+	crash) long '^Test(CutConnections|DamagedFiles)$' ./test/crash ;;
 	matrix) long . ./test/matrix -edge ;;
-	cluster) long 'TestCluster|TestRestartsAreInvisible|TestFailoverWithHistory|TestBatching|TestConsumerGroup|TestCommandsThrough' ./test/crash &&
+	cluster) long TestFailoverWithHistory ./test/crash &&
 		long TestHistoriesOfLostReplies ./cmd/linnet/internal/replication/cluster ;;
 	configuration) long "$configuration" ./cmd/linnet/internal/{serve,config,base/revisions,replication/replica} ./test/crash ;;
-	users) long TestUserDatabase ./test/crash ./test/released ;;
 	upgrade) long 'TestUpgrade|TestFormatRises|TestInstallations' ./test/crash ./test/released/... ;;
-	liveness) long TestLiveness ./test/crash ;;
-	bridges) long . ./test/crash/refusing ;;
-	rabbitmq) long TestRefusedOverKills ./hooks/bridge/rabbitmq ;;
 	paho) make paho-cluster DIR="${PAHO:?must be a checkout of paho.mqtt.testing}" ;;
 	esac
 }

@@ -1,3 +1,7 @@
+//go:build acceptance
+
+//acceptance:part cluster
+
 package crash
 
 import (
@@ -15,16 +19,6 @@ import (
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
-
-// declaresGroup is a hook that declares the group of the tests below.
-type declaresGroup struct{}
-
-func (declaresGroup) Attach(s *mqtt.Server) error {
-	_, err := s.AddConsumerGroup("ingest", mqtt.ConsumerGroupOptions{Filter: "meter/#", Order: mqtt.OrderByTopic})
-	return err
-}
-
-func (declaresGroup) OnStarted() {}
 
 func TestConsumerGroupThroughPowerCuts(t *testing.T) {
 	t.Parallel()

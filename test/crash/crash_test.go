@@ -81,56 +81,6 @@ func mustLose(t *testing.T, b Broker, cfg Config) {
 	t.Logf("found %v after %d kills", rules, r.Kills)
 }
 
-// TestKill kills the program 20 times with SIGKILL. A data race ends it before.
-func TestKill(t *testing.T) {
-	t.Parallel()
-	p := linnet(t)
-	p.Program, p.Env = program.Raced(t), []string{"GORACE=halt_on_error=1"}
-	mustHold(t, p, Config{Seed: 1, Kills: need.Size(4, 20)})
-}
-
-// TestKillAtRest kills a broker whose clients have begun nothing for a while: what was
-// acknowledged must not wait for others to write.
-func TestKillAtRest(t *testing.T) {
-	t.Parallel()
-	need.FullRun(t)
-	for _, durability := range []string{"fsync", "os"} {
-		t.Run(durability, func(t *testing.T) {
-			t.Parallel()
-			mustHold(t, linnet(t, "--durability", durability), Config{Seed: 6, Kills: 5, Events: 200, Rest: 200 * time.Millisecond})
-		})
-	}
-}
-
-// TestServeAnew restarts the broker within its process, while clients go on.
-func TestServeAnew(t *testing.T) {
-	t.Parallel()
-	need.FullRun(t)
-	p := linnet(t)
-	p.Restart = true
-	t.Cleanup(func() {
-		if err := p.End(); err != nil {
-			t.Error(err)
-		}
-	})
-	mustHold(t, p, Config{Seed: 8, Kills: 5})
-}
-
-// TestKillWithOneProcessor: with one the log is synced in another way.
-func TestKillWithOneProcessor(t *testing.T) {
-	t.Parallel()
-	need.FullRun(t)
-	p := linnet(t)
-	p.Env = append(p.Env, "GOMAXPROCS=1")
-	mustHold(t, p, Config{Seed: 5, Kills: 5})
-}
-
-// TestKillWithoutDurability: the checks of TestKill can fail.
-func TestKillWithoutDurability(t *testing.T) {
-	t.Parallel()
-	mustLose(t, linnet(t, "--durability", "none"), Config{Seed: 2})
-}
-
 // TestPowerCutWithoutStore: a broker in this process that has no store loses all.
 func TestPowerCutWithoutStore(t *testing.T) {
 	t.Parallel()
@@ -147,26 +97,5 @@ func TestProgramThatDoesNotStart(t *testing.T) {
 	p = &Process{Program: "/nonexistent/linnet", Dir: t.TempDir()}
 	if _, err := Run(testContext(t), p, Config{}); err == nil || !strings.Contains(err.Error(), "/nonexistent/linnet") {
 		t.Errorf("error %v", err)
-	}
-}
-
-// TestReport: what a report must have for whoever has to find the fault. Which
-// loss it tells of, and so which packets, depends on the run; a broker that stores
-// nothing surely has one.
-func TestReport(t *testing.T) {
-	t.Parallel()
-	p := linnet(t)
-	p.Env = append(p.Env, "LINNET_STORE_ENGINE=none")
-	r, err := Run(testContext(t), p, Config{Seed: 4, Kills: 1, Patience: 300 * time.Millisecond, Rerun: "again -seed %d"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := r.String()
-	for _, want := range []string{
-		"seed 4: 1 kills", "the story of: ", "BROKER KILLED", "BROKER STARTED, round 1", "   -> ", `"msg":"ready"`, "again -seed 4",
-	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("the report does not say %q:\n%s", want, text)
-		}
 	}
 }

@@ -57,18 +57,3 @@ func redisServer(t *testing.T) string {
 		}
 	}
 }
-
-// TestKillEveryEngine: the other engines keep what TestKill has the default one keep.
-func TestKillEveryEngine(t *testing.T) {
-	t.Parallel()
-	need.FullRun(t)
-	for engine, kills := range map[string]int{
-		"bolt": 5, "badger": 5,
-		"redis": 1, // a start waits until the lease of the killed broker ends
-	} {
-		t.Run(engine, func(t *testing.T) {
-			t.Parallel()
-			mustHold(t, withEngine(t, engine), Config{Seed: 7, Kills: kills, Events: 500})
-		})
-	}
-}

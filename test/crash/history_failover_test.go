@@ -1,13 +1,16 @@
 package crash
 
 import (
+	"context"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/linnetmq/linnet/packets"
 )
@@ -142,4 +145,32 @@ func (c *numbering) expectOnce(who string, got, acknowledged []int) {
 	if lacks || len(slices.Compact(sorted)) != len(got) {
 		c.t.Errorf("%s has %v, want each of %v, and none twice", who, got, acknowledged)
 	}
+}
+
+// converse connects and sends a first packet, then answers each that comes, until answer has had enough or the connection ends.
+func converse(dial func(context.Context) (net.Conn, error), connect *packets.Connect, first packets.Packet, answer func(packets.Packet) (reply packets.Packet, more bool)) error {
+	conn, err := dial(context.Background())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	in := packets.NewReader(conn, 0)
+	in.SetVersion(packets.V5)
+	for reply, more := packets.Packet(connect), true; more; {
+		if reply != nil {
+			b, _ := reply.Append(nil, packets.V5)
+			if _, err := conn.Write(b); err != nil {
+				return err
+			}
+		}
+		conn.SetReadDeadline(time.Now().Add(time.Minute))
+		pk, err := in.ReadPacket()
+		if err != nil {
+			return err
+		}
+		if reply = first; pk.Type() != packets.TypeConnack {
+			reply, more = answer(pk)
+		}
+	}
+	return nil
 }

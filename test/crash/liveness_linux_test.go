@@ -1,3 +1,7 @@
+//go:build acceptance
+
+//acceptance:part liveness
+
 package crash
 
 import (

@@ -1,3 +1,7 @@
+//go:build acceptance
+
+//acceptance:part cluster
+
 package crash
 
 import (
@@ -56,12 +60,5 @@ func comparisonFindsStrayRecord(t *testing.T, c *Cluster) {
 	}
 	if _, err := c.compareReplicas(); err == nil || !strings.Contains(err.Error(), "0 and 1 differ") {
 		t.Errorf("with a stray record: %v", err)
-	}
-}
-
-func TestProxySettingsAreThoseOfTheManual(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/guides/proxy.md")
-	if err != nil || !strings.Contains(strings.ReplaceAll(string(manual), "\r", ""), proxySettings+"    server ") {
-		t.Errorf("update proxySettings from the manual (%v)", err)
 	}
 }

@@ -1,4 +1,6 @@
-//go:build unix
+//go:build acceptance && unix
+
+//acceptance:part bridges
 
 package kafka_test
 

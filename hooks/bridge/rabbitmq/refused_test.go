@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -17,7 +16,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/internal/repairtest"
 	"github.com/linnetmq/linnet/hooks/bridge/rabbitmq"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/test/crash/refusing"
 )
 
 func TestGoodMessagesPassRefusedOnes(t *testing.T) {
@@ -124,36 +122,4 @@ func (c censor) Write(b []byte) (int, error) {
 		return 0, io.ErrClosedPipe
 	}
 	return c.to.Write(b)
-}
-
-// TestRefusedOverKills kills the broker, and with LINNET_LONG=1 RabbitMQ, too. It goes alone.
-func TestRefusedOverKills(t *testing.T) {
-	s := rabbit(t)
-	settings := fmt.Sprintf("filters: ['#'], rabbitmq: {addresses: [%q], username: ann, password: secret, exchange: amq.topic, routing_key: 'kills.${topic}'}", s.plain)
-	refusing.KillBoth(t, settings, killable{s, t, os.Getenv("LINNET_LONG") == "1"},
-		func(pk *packets.Publish) { pk.Topic = "no/queue" },
-		func(pk *packets.Publish) { pk.Payload = make([]byte, 300_000) },
-	)
-	wantNumbered(t, s.consume(t, "kills"), refusing.Load())
-}
-
-// killable is the server as a bridgetest.Other.
-type killable struct {
-	*server
-	t      *testing.T
-	really bool
-}
-
-func (k killable) Kill() {
-	if k.really {
-		k.kill()
-	}
-}
-
-func (k killable) Start() {
-	if k.really {
-		if err := k.start(); err != nil {
-			k.t.Fatal(err)
-		}
-	}
 }

@@ -1,3 +1,7 @@
+//go:build acceptance
+
+//acceptance:part bridges
+
 package refusing
 
 import (

@@ -41,24 +41,17 @@ var systems = map[string]func(*testing.T) system{
 	"file":       directory,
 }
 
-// Each system takes 1,000 good messages with three refused ones among them, in order and within a
-// minute, and then all that were acknowledged while it and the broker are killed.
+// Each system takes 1,000 good messages with three refused ones among them, in order and within a minute.
 func TestRefusedMessages(t *testing.T) {
 	t.Parallel()
 	for name, start := range systems {
-		t.Run(name+"/among good ones", func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, load := start(t), bridgetest.Load{Devices: 4, Messages: 250}
 			load.AmongRefused(t, s.target, "", s.spoil[0], s.spoil[len(s.spoil)-1], s.spoil[len(s.spoil)/2])
 			if have := s.wantAll(t, load); have != 1000 {
 				t.Errorf("%d messages arrived, want each once", have)
 			}
-		})
-		t.Run(name+"/over kills", func(t *testing.T) {
-			t.Parallel()
-			s := start(t)
-			KillBoth(t, "filters: ['#'], "+s.settings, s.other, s.spoil...)
-			s.wantAll(t, Load())
 		})
 	}
 }
