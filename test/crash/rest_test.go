@@ -28,23 +28,23 @@ func TestUnawaitedWritesAtRest(t *testing.T) {
 			t.Run(engine+" "+durability, func(t *testing.T) {
 				t.Parallel()
 				p := withEngine(t, engine, "--durability", durability)
-				leaveAtRest(t, dialProcess(t, p))
+				leaveAtRest(t, dialBroker(t, p))
 				if err := awaitIdle(testContext(t), p, restTime); err != nil {
 					t.Fatal(err)
 				}
 				if err := p.Kill(); err != nil {
 					t.Fatal(err)
 				}
-				expectAfterRest(t, dialProcess(t, p))
+				expectAfterRest(t, dialBroker(t, p))
 			})
 		}
 	}
 }
 
-// dialProcess starts a broker and returns what connects a client to it.
-func dialProcess(t *testing.T, p *Process) func(id string, durable bool) *mqtttest.Client {
+// dialBroker starts a broker and returns what connects a client to it.
+func dialBroker(t *testing.T, b Broker) func(id string, durable bool) *mqtttest.Client {
 	t.Helper()
-	dial, err := p.Start(testContext(t))
+	dial, err := b.Start(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ package crash
 import (
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/linnetmq/linnet/test/need"
@@ -22,27 +21,16 @@ func TestUserDatabase(t *testing.T) {
 	if os.Getenv("LINNET_LONG") == "1" {
 		rounds = 18
 	}
-	for name, start := range map[string]func(*testing.T, *Process) *userBroker{"single": startUserBroker, "cluster": startUserCluster} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			p, initial := linnet(t), filepath.Join(t.TempDir(), "users.jsonl")
-			if err := os.WriteFile(initial, []byte(loginUser), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			p.Env = append(p.Env, "LINNET_ACCESS_INITIAL_USERS_FILE="+initial)
-			r := &userRun{userBroker: start(t, p), random: rand.New(rand.NewPCG(1, 0))}
-			for i := range 3 {
-				r.writers = append(r.writers, &userWriter{id: i, random: rand.New(rand.NewPCG(2, uint64(i))), possible: map[string][]string{}})
-			}
-			r.must(os.Remove(initial)) // no later start or leader may need it
-			r.call("POST", "import", importFile(0))
-			for round := range rounds {
-				r.ctx = testContext(t) // each round has its own timeout
-				[]func(int){r.killDuringImport, r.killNearCommit, r.killAfterImport}[round%3](round + 1)
-			}
-			r.checkBackup()
-		})
-	}
+	runUsers(t, func(r *userRun) {
+		for i := range 3 {
+			r.writers = append(r.writers, &userWriter{id: i, random: rand.New(rand.NewPCG(2, uint64(i))), possible: map[string][]string{}})
+		}
+		killDuringImport := func(n int) { r.interruptImport(n, func() { r.killWhileWriting(func() {}) }) }
+		for round := range rounds {
+			r.ctx = testContext(r.t) // each round has its own timeout
+			[]func(int){killDuringImport, r.killNearCommit, r.killAfterImport}[round%3](round + 1)
+		}
+	})
 }
 
 func (r *userRun) killNearCommit(n int) {

@@ -6,13 +6,48 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
+
+// The broker, or a cluster's leader, is killed after an acknowledged import and change, and in the middle of another import.
+func TestUsersSurviveAKill(t *testing.T) {
+	t.Parallel()
+	need.FullRun(t)
+	runUsers(t, func(r *userRun) {
+		r.call("PUT", "users/kept", `{"username":"kept","description":"1"}`)
+		r.interruptImport(1, func() { r.must(r.leader().Kill()) })
+		if got := r.descriptions()["users/kept"]; got != "1" {
+			r.t.Errorf("the acknowledged user has the description %q", got)
+		}
+	})
+}
+
+// runUsers runs a scenario on a single broker and on a cluster, after a first import. Then it restores a backup.
+func runUsers(t *testing.T, scenario func(*userRun)) {
+	for name, start := range map[string]func(*testing.T, *Process) *userBroker{"single": startUserBroker, "cluster": startUserCluster} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p, initial := linnet(t), filepath.Join(t.TempDir(), "users.jsonl")
+			if err := os.WriteFile(initial, []byte(loginUser), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			p.Env = append(p.Env, "LINNET_ACCESS_INITIAL_USERS_FILE="+initial)
+			r := &userRun{userBroker: start(t, p), random: rand.New(rand.NewPCG(1, 0))}
+			r.must(os.Remove(initial)) // no later start or leader may need it
+			r.call("POST", "import", importFile(0))
+			scenario(r)
+			r.checkBackup()
+		})
+	}
+}
 
 // loginUser can publish only through its group's role.
 const loginUser = `{"role":{"name":"publisher","rules":[{"allow":true,"action":"publish","topic":"%u"}]}}
@@ -63,13 +98,14 @@ func (r *userRun) beginImport(n int) (upload *io.PipeWriter, result <-chan error
 	return upload, result
 }
 
-func (r *userRun) killDuringImport(n int) {
+// interruptImport calls kill in the middle of an import, which must leave nothing.
+func (r *userRun) interruptImport(n int, kill func()) {
 	select {
 	case <-r.rolledBack: // of an earlier round
 	default:
 	}
 	upload, result := r.beginImport(n)
-	r.killWhileWriting(func() {})
+	kill()
 	upload.CloseWithError(io.ErrUnexpectedEOF)
 	<-result
 	r.must(r.restart())
