@@ -15,6 +15,11 @@ import (
 	"github.com/linnetmq/linnet/test/need"
 )
 
+func TestConfigurationModelInCluster(t *testing.T) {
+	t.Parallel()
+	runConfigModel(t, "cluster", 3, 0o600)
+}
+
 // No deployment, edit, restart or election changes a user whom it does not name.
 func TestConfigurationModelOfUsers(t *testing.T) {
 	t.Parallel()
