@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/test/need"
@@ -35,16 +36,28 @@ func runContext(t *testing.T, kills int) context.Context {
 // Checker, or of the broker's sessions.
 func TestCutConnections(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(need.Size(1, 4)) {
+	for _, seed := range need.Seeds(t, 1, 1, 40) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			b := &InProcess{CutOnly: true}
-			mustHold(t, b, Config{Seed: seed, Kills: 6})
+			inFakeTime(t, b, func(t *testing.T) { mustHold(t, b, Config{Seed: seed, Kills: 6}) })
+		})
+	}
+}
+
+// inFakeTime runs a test of a broker without a store. Pebble cannot run in fake time, because it shares channels
+// between its instances.
+func inFakeTime(t *testing.T, b *InProcess, test func(*testing.T)) {
+	t.Helper()
+	b.InMemory = true
+	synctest.Test(t, func(t *testing.T) {
+		defer func() {
 			if err := b.End(); err != nil {
 				t.Error(err)
 			}
-		})
-	}
+		}()
+		test(t)
+	})
 }
 
 // mustHold runs and fails the test at any violation.
@@ -84,7 +97,8 @@ func mustLose(t *testing.T, b Broker, cfg Config) {
 // TestPowerCutWithoutStore: a broker in this process that has no store loses all.
 func TestPowerCutWithoutStore(t *testing.T) {
 	t.Parallel()
-	mustLose(t, &InProcess{Unsynced: 50}, Config{Seed: 3})
+	b := &InProcess{Unsynced: 50}
+	inFakeTime(t, b, func(t *testing.T) { mustLose(t, b, Config{Seed: 3}) })
 }
 
 func TestProgramThatDoesNotStart(t *testing.T) {

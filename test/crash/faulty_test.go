@@ -67,10 +67,9 @@ func TestFaultyBrokers(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			b := &InProcess{CutOnly: true, Hooks: []any{&every{n: 40, spoil: tt.spoil}}}
-			mustFind(t, b, Config{Seed: 1, Kills: 20, Seek: tt.want, Patience: responseTimeout / 10})
-			if err := b.End(); err != nil {
-				t.Error(err)
-			}
+			inFakeTime(t, b, func(t *testing.T) {
+				mustFind(t, b, Config{Seed: 1, Kills: 20, Seek: tt.want, Patience: responseTimeout / 10})
+			})
 		})
 	}
 }
@@ -117,10 +116,9 @@ func TestFaultyWills(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			b := &InProcess{CutOnly: true, Hooks: []any{&tt.spoil}}
-			mustFind(t, b, Config{Seed: 1, Kills: tt.kills, Crowd: 40, Rest: 2 * time.Second, Seek: tt.want, Patience: responseTimeout / 10})
-			if err := b.End(); err != nil {
-				t.Error(err)
-			}
+			inFakeTime(t, b, func(t *testing.T) {
+				mustFind(t, b, Config{Seed: 1, Kills: tt.kills, Crowd: 40, Rest: 2 * time.Second, Seek: tt.want, Patience: responseTimeout / 10})
+			})
 		})
 	}
 }
@@ -175,10 +173,9 @@ func TestForgetfulBroker(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
 	b := withoutRepetitions{&InProcess{CutOnly: true}}
-	mustFind(t, b, Config{Seed: 1, Kills: 4, Seek: Forgotten, Patience: responseTimeout / 10})
-	if err := b.End(); err != nil {
-		t.Error(err)
-	}
+	inFakeTime(t, b.InProcess, func(t *testing.T) {
+		mustFind(t, b, Config{Seed: 1, Kills: 4, Seek: Forgotten, Patience: responseTimeout / 10})
+	})
 }
 
 // mustFind runs and fails the test unless the broken rule is found that the Config seeks.
@@ -215,10 +212,9 @@ func TestClientThatIsTurnedAway(t *testing.T) {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
 			b := &InProcess{CutOnly: true, Hooks: []any{turnAway(client)}}
-			mustFind(t, b, Config{Seed: 1, Kills: 1, Crowd: 10, Seek: want, Patience: 100 * time.Millisecond})
-			if err := b.End(); err != nil {
-				t.Error(err)
-			}
+			inFakeTime(t, b, func(t *testing.T) {
+				mustFind(t, b, Config{Seed: 1, Kills: 1, Crowd: 10, Seek: want, Patience: 100 * time.Millisecond})
+			})
 		})
 	}
 }

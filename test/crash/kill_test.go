@@ -5,6 +5,7 @@
 package crash
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -96,5 +97,20 @@ func TestReport(t *testing.T) {
 		if !strings.Contains(text, want) {
 			t.Errorf("the report does not say %q:\n%s", want, text)
 		}
+	}
+}
+
+// TestCutConnectionsOverTCP is TestCutConnections in real time.
+func TestCutConnectionsOverTCP(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(need.Size(1, 4)) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			b := &InProcess{CutOnly: true}
+			mustHold(t, b, Config{Seed: seed, Kills: 6})
+			if err := b.End(); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
