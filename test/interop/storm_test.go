@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"runtime/pprof"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -47,6 +50,79 @@ func (c *census) awaitEmpty(t *testing.T) {
 		case <-timer.C:
 			t.Fatalf("%d connections came, %d went", c.in.Load(), c.out.Load())
 		}
+	}
+}
+
+// Each client leaves in another way, with subscriptions and with messages in flight in both directions.
+func TestDepartedClientsLeaveNothing(t *testing.T) {
+	leavesNothing(t, 2*waysToLeave, func(address string) {
+		for i := range 2 * waysToLeave {
+			d := raider{r: rand.New(rand.NewPCG(uint64(i), 0)), address: address}
+			if err := d.open(t.Context(), stormName(i), i < waysToLeave); err != nil {
+				t.Fatal(err)
+			}
+			d.send(
+				&packets.Subscribe{PacketID: d.id(), Subscriptions: []packets.Subscription{{Filter: "storm/#", QoS: 2}, {Filter: "$share/g/storm/#", QoS: 1}}},
+				&packets.Publish{Topic: d.topic(), QoS: 2, PacketID: d.id()},
+			)
+			for received := false; !received; {
+				pk, err := d.reader.ReadPacket()
+				if err != nil {
+					t.Fatal(err)
+				}
+				received = pk.Type() == packets.TypePublish
+			}
+			d.leave(i % waysToLeave)
+		}
+	})
+}
+
+// leavesNothing lets clients visit a server, and checks that nothing is left of them: no connection, goroutine, subscription
+// or queued message. Its callers are not parallel, since it looks at all goroutines of the process.
+func leavesNothing(t *testing.T, clients int, visit func(address string)) {
+	options := PahoOptions()
+	options.SysTopicResendInterval = 1
+	options.Capabilities.MaximumInflight = 10
+	options.Capabilities.MaximumClientWritesPending = 16 << 10
+	options.Capabilities.MaximumDurableQueueMessages = 50
+	s := mqtt.New(options)
+	count := &census{left: make(chan struct{}, 1)}
+	tcp := listeners.NewTCP("storm", "127.0.0.1:0", nil)
+	if err := errors.Join(s.AddHook(PahoHook(), nil), s.AddHook(count, nil), s.AddListener(tcp), s.Serve()); err != nil {
+		t.Fatal(err)
+	}
+	visit(tcp.Address())
+	count.awaitEmpty(t)
+
+	calm := rand.New(rand.NewPCG(0, 0))
+	for i := range clients { // ends what persistent sessions were left
+		if err := (raider{r: calm, address: tcp.Address()}).sweep(t.Context(), stormName(i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	count.awaitEmpty(t)
+	st := s.Stats()
+	for name, left := range map[string]int64{
+		"connected": st.ClientsConnected, "offline": st.ClientsDisconnected, "subscriptions": st.Subscriptions,
+		"in flight": st.Inflight, "queued": st.Queued, "queued bytes": st.QueuedBytes,
+	} {
+		if left != 0 {
+			t.Errorf("%s: %d left", name, left)
+		}
+	}
+	if st.Retained > 64+stormTopics { // $SYS and ours
+		t.Errorf("%d retained messages", st.Retained)
+	}
+	t.Logf("%d connections, %d messages received, %d sent, %d dropped", count.in.Load(), st.MessagesReceived, st.MessagesSent, st.MessagesDropped)
+	if err := s.Close(); err != nil {
+		t.Error(err)
+	}
+	var stacks strings.Builder
+	if err := pprof.Lookup("goroutine").WriteTo(&stacks, 1); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(stacks.String(), "/linnet/mqtt") || strings.Contains(stacks.String(), "/linnet/listeners") {
+		t.Errorf("goroutines left:\n%s", stacks.String())
 	}
 }
 
@@ -127,13 +203,20 @@ func (d raider) raid(ctx context.Context) {
 		}
 		return
 	}
-	defer d.conn.Close()
 	for range 1 + d.r.IntN(12) {
 		if !d.act() {
+			d.conn.Close()
 			return
 		}
 	}
-	switch d.r.IntN(5) {
+	d.leave(d.r.IntN(waysToLeave))
+}
+
+const waysToLeave = 5
+
+func (d *raider) leave(way int) {
+	defer d.conn.Close()
+	switch way {
 	case 0:
 		d.send(&packets.Disconnect{})
 	case 1: // half a packet
