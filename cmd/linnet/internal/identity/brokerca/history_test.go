@@ -12,10 +12,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/access"
@@ -357,6 +359,47 @@ func (h *history) verify() {
 		if !slices.EqualFunc(page.Certificates, h.users[name].serials, func(c apitypes.DeviceCertificate, serial string) bool { return c.Serial == serial }) {
 			h.t.Fatalf("%s has %v, want %v", name, page.Certificates, h.users[name].serials)
 		}
+	}
+}
+
+// useAllListeners applies at the next restart.
+func (h *history) useAllListeners() {
+	var ca apitypes.BrokerCA
+	file := filepath.Join(h.t.TempDir(), "ca.pem")
+	h.must("GET /certificates/ca", "", &ca)
+	h.check(os.WriteFile(file, []byte(ca.Certificate), 0o600))
+	h.listeners = ownListener + fmt.Sprintf(fileListener, file) + proxiedListener
+}
+
+func TestEachEventInTheLifeOfACertificate(t *testing.T) {
+	t.Parallel()
+	h := startHistory(t, ownListener)
+	defer func() { h.stop() }()
+	h.useAllListeners()
+	for _, event := range []string{
+		"import", "issue", "backup", "issue", "disable", "replace", "revoke one", "readmit", "restart", "revoke", "restore", "delete",
+	} {
+		t.Log(event)
+		h.play(rand.New(rand.NewPCG(0, 0)), event) // always the same user
+		h.verify()
+	}
+}
+
+// A certificate from before its tenant was created may belong to an earlier customer. Its date has only whole seconds.
+func TestCertificateOlderThanItsTenantIsNotReadmitted(t *testing.T) {
+	t.Parallel()
+	for age, want := range map[time.Duration]int{time.Second / 2: http.StatusOK, time.Second: http.StatusUnprocessableEntity} {
+		s := newSite(t)
+		s.runAt(t, firstDay, func() {
+			s.must("POST /user-database/users", userJSON("pump", false), nil)
+			d := s.issue("pump", 0)
+			<-time.After(age)
+			s.must("POST /tenants", `{"name":"acme"}`, nil)
+			s.must("DELETE /certificates?username=pump", "", nil)
+			if got := s.call("POST /certificates/readmit", d.byFile(), nil); got != want {
+				s.t.Errorf("%v older: status %d, want %d: %s", age, got, want, s.last.Body)
+			}
+		})
 	}
 }
 

@@ -7,12 +7,9 @@ package brokerca
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/linnetmq/linnet/rest/apitypes"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -22,13 +19,9 @@ func TestCertificateWorksWhileItsUserListsIt(t *testing.T) {
 	events = append(events, "revoke one", "revoke one")
 	for _, seed := range need.Seeds(t, 1, 3, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			h := startHistory(t, ownListener)
+			h, r := startHistory(t, ownListener), rand.New(rand.NewPCG(seed, 0))
 			defer func() { h.stop() }()
-			var ca apitypes.BrokerCA
-			file, r := filepath.Join(t.TempDir(), "ca.pem"), rand.New(rand.NewPCG(seed, 0))
-			h.call("GET /certificates/ca", "", &ca)
-			h.check(os.WriteFile(file, []byte(ca.Certificate), 0o600))
-			h.listeners = ownListener + fmt.Sprintf(fileListener, file) + proxiedListener
+			h.useAllListeners()
 			for len(h.devices) == 0 {
 				h.play(r, "import")
 				h.play(r, "issue")
