@@ -166,6 +166,36 @@ func TestReplacedValueIsReleasedFirstAfterARestart(t *testing.T) {
 	}
 }
 
+// The first download stays in the line until the message whose commit has failed is acknowledged.
+func TestDownloadKeepsItsPlaceBehindOneWhoseLastCommitFailed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sc := testkit.NewScenario(t, packets.V5)
+		for _, topic := range []string{"a/1", "a/2", "a/3", "b/1", "b/2"} {
+			sc.Retain(topic, topic, 1)
+		}
+		d := sc.ConnectLimited("d", 2)
+		d.Subscribe("a/#", 1)
+		first, last := testkit.ExpectPublish(t, d, "a/1"), testkit.ExpectPublish(t, d, "a/2")
+		testkit.Advance(time.Second)
+		sc.Disk.Fail(testkit.ErrDisk)
+		d.Send(&packets.Puback{PacketID: first.PacketID})
+		unstored := testkit.ExpectPublish(t, d, "a/3")
+		testkit.Advance(100 * time.Millisecond)
+		sc.Disk.Fail(nil)
+		testkit.Advance(2 * time.Minute) // the store is repaired
+
+		d.Subscribe("b/#", 1)
+		sc.MustPublish("b/live", "live", 1)
+		for _, want := range []string{"b/1", "b/2", "live"} {
+			d.Send(&packets.Puback{PacketID: last.PacketID})
+			last = testkit.ExpectPublish(t, d, want)
+		}
+		d.Send(&packets.Puback{PacketID: unstored.PacketID}, &packets.Puback{PacketID: last.PacketID})
+		sc.ExpectNothingLeft()
+	})
+}
+
 // BenchmarkStoredDownload sends 20,000 retained messages to a durable session, with a store in memory.
 func BenchmarkStoredDownload(b *testing.B) {
 	const count = 20_000
