@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/rules"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 )
 
@@ -62,6 +63,41 @@ func TestMessagesWaitForLookupTable(t *testing.T) {
 	}
 }
 
+// A stored queue looks empty until it is opened.
+func TestFirstMessageAfterARestartFollowsThoseThatWaited(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := &tableWorld{t: t, disk: bridgetest.NewDisk(), value: `lookup("sites", topic) + string(payload)`}
+		w.start()
+		w.publish(1)
+		if err := w.server.Close(); err != nil {
+			t.Fatal(err)
+		}
+		w.loaded.Store(true)
+		w.start(&earlyPublisher{t: t})
+		<-time.After(time.Minute)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if want := []string{"north0", "north1"}; !slices.Equal(w.arrived, want) {
+			t.Errorf("got %q, want %q", w.arrived, want)
+		}
+	})
+}
+
+// earlyPublisher publishes before the hooks that follow it have started.
+type earlyPublisher struct {
+	t      *testing.T
+	server *mqtt.Server
+}
+
+func (p *earlyPublisher) Attach(s *mqtt.Server) { p.server = s }
+
+func (p *earlyPublisher) OnStarted() {
+	if err := p.server.Publish("in", []byte("1"), false, 1); err != nil {
+		p.t.Error(err)
+	}
+}
+
 type tableWorld struct {
 	t                 *testing.T
 	disk              bridgetest.Disk
@@ -98,12 +134,12 @@ func (w *tableWorld) options() rules.HookOptions {
 	return o
 }
 
-func (w *tableWorld) start() {
+func (w *tableWorld) start(earlierHooks ...any) {
 	var err error
 	if w.hook, err = rules.NewHook(w.options()); err != nil {
 		w.t.Fatal(err)
 	}
-	w.server = mqtttest.NewServerWith(w.t, w.disk.Options(w.t), w.hook)
+	w.server = mqtttest.NewServerWith(w.t, w.disk.Options(w.t), append(earlierHooks, w.hook)...)
 	w.device, w.bystander = mqtttest.Dial(w.t, w.server, mqtttest.Connect("device")), mqtttest.Dial(w.t, w.server, mqtttest.Connect("bystander"))
 	w.bystander.Subscribe("in", 0)
 }
