@@ -52,7 +52,7 @@ func (l *returnsLog) add(c *mqtt.Client, format string, args ...any) {
 func (l *returnsLog) OnSessionEstablished(c *mqtt.Client, _ *packets.Connect) { l.add(c, "connected") }
 
 func (l *returnsLog) OnDisconnect(c *mqtt.Client, _ error, _ bool) {
-	for range rand.IntN(1000) { // it takes its time
+	for range int(c.KeepAlive().Seconds()) * 617 % 1000 { // it takes another time for each connection
 		runtime.Gosched()
 	}
 	l.add(c, "disconnected")
