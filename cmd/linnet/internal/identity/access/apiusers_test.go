@@ -22,6 +22,27 @@ type ownersModel struct {
 	now         *policy
 	file, ofAPI map[string]string // the passwords
 	deployed    string
+	verified    map[string]verifiedHash // by username
+}
+
+// verifiedHash is the hash of a user, and whether each password that was tried matches it.
+type verifiedHash struct {
+	hash    string
+	matches map[string]bool
+}
+
+// accepts tries each password once for as long as the user's hash stays the same, because the API's hashes are slow.
+func (m *ownersModel) accepts(name, password string) bool {
+	file := m.now.generalFile().file
+	hash := file.Encoded(name)
+	if v, ok := m.verified[name]; !ok || v.hash != hash {
+		m.verified[name] = verifiedHash{hash, map[string]bool{}}
+	}
+	matches := m.verified[name].matches
+	if _, ok := matches[password]; !ok {
+		matches[password], _, _ = file.Verify(name, []byte(password))
+	}
+	return matches[password]
 }
 
 // regenerate writes the file as a deployment tool does: with new salts.
@@ -72,7 +93,7 @@ func TestLoginsHaveOneOwner(t *testing.T) {
 	need.NoRace(t)
 	for seed := range uint64(need.Quick(t, 1, 3)) {
 		b := newConfiguredBroker(t, withListener("access: {password_file: DIR/users}"), "")
-		m := &ownersModel{userBroker: b, now: b.policy, file: map[string]string{"ann": "first"}, ofAPI: map[string]string{}}
+		m := &ownersModel{userBroker: b, now: b.policy, file: map[string]string{"ann": "first"}, ofAPI: map[string]string{}, verified: map[string]verifiedHash{}}
 		random, used, history := rand.New(rand.NewPCG(seed, 0)), map[string][]string{"ann": {"first"}}, ""
 		m.regenerate()
 		for step := range 24 {
@@ -107,7 +128,7 @@ func TestLoginsHaveOneOwner(t *testing.T) {
 					want = m.file[name]
 				}
 				for _, password := range append(slices.Clone(passwords[max(0, len(passwords)-2):]), want) {
-					if ok, _, _ := m.now.generalFile().file.Verify(name, []byte(password)); ok != (password == want && want != "") {
+					if ok := m.accepts(name, password); ok != (password == want && want != "") {
 						t.Fatalf("%s%s logs in with %q: %t", history, name, password, ok)
 					}
 				}
