@@ -56,7 +56,7 @@ var withoutRaces = []string{
 	"bench", "cmd/linnet/internal/base/revisions", "cmd/linnet/internal/config", "cmd/linnet/internal/imports",
 	"cmd/linnet/internal/command/commanddocs", "cmd/linnet/internal/command/commands", "cmd/linnet/internal/command/manpage",
 	"cmd/linnet/internal/command/setup", "cmd/linnet/internal/command/storecmd", "dashboard/internal/manual",
-	"internal/emqxsql", "internal/erlang", "internal/redisurl", "mqtt/internal/dispatch", "packets",
+	"internal/emqxsql", "internal/erlang", "internal/redisclient", "mqtt/internal/dispatch", "packets",
 }
 
 func needsNoRaceDetector(d declared) bool {

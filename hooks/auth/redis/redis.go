@@ -14,7 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
-	"github.com/linnetmq/linnet/internal/redisurl"
+	"github.com/linnetmq/linnet/internal/redisclient"
 )
 
 // Options specifies the server and the key names.
@@ -42,7 +42,7 @@ type Options struct {
 // New returns a Source for package auth. It does not wait for the server.
 func New(o Options) (*directory.Source, error) {
 	o.Name = cmp.Or(o.Name, "redis")
-	servers, err := redisurl.Parse(o.URL)
+	servers, err := redisclient.Parse(o.URL)
 	if err != nil {
 		return nil, fmt.Errorf("%s: server URL: %w", o.Name, err)
 	}
@@ -67,7 +67,7 @@ func New(o Options) (*directory.Source, error) {
 }
 
 type backend struct {
-	servers    *redisurl.Servers
+	servers    *redisclient.Servers
 	layout     layout
 	byClientID bool
 
@@ -152,7 +152,7 @@ func classify(err error) error {
 	if client.HasErrorPrefix(err, "WRONGTYPE") || client.HasErrorPrefix(err, "NOPERM") {
 		return fmt.Errorf("%w: %w", directory.ErrNoAnswer, err)
 	}
-	return redisurl.Explain(err)
+	return redisclient.Explain(err)
 }
 
 var _ directory.Backend = (*backend)(nil)

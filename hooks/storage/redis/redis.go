@@ -29,7 +29,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/internal/gate"
 	"github.com/linnetmq/linnet/hooks/storage/internal/health"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/internal/redisurl"
+	"github.com/linnetmq/linnet/internal/redisclient"
 )
 
 // Options configures a Store. Zero fields mean the default.
@@ -57,7 +57,7 @@ type Options struct {
 
 const defaultPrefix = "linnet"
 
-func (o Options) fill() (Options, *redisurl.Servers, error) {
+func (o Options) fill() (Options, *redisclient.Servers, error) {
 	if o.Owner == "" {
 		return o, nil, errors.New("redis options: Owner is empty")
 	}
@@ -76,7 +76,7 @@ func (o Options) fill() (Options, *redisurl.Servers, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	servers, err := redisurl.Parse(o.URL)
+	servers, err := redisclient.Parse(o.URL)
 	if err != nil {
 		return o, nil, fmt.Errorf("redis options: URL: %w", err)
 	}
@@ -152,7 +152,7 @@ const maximumMoves = 5
 // connect acquires the lease from the master that the Sentinels name or, in a Redis Cluster, from the server
 // that has the store's keys. A handle stays with that server; after a failover it fails, and the next one
 // finds the new server.
-func (s *Store) connect(servers *redisurl.Servers) error {
+func (s *Store) connect(servers *redisclient.Servers) error {
 	ctx, cancel := s.timeout()
 	defer cancel()
 	address, err := servers.Find(ctx)
@@ -166,9 +166,9 @@ func (s *Store) connect(servers *redisurl.Servers) error {
 		if err == nil {
 			return nil
 		}
-		err = errors.Join(fmt.Errorf("open store %s: %w", s.name(), redisurl.Explain(err)), s.disconnect())
+		err = errors.Join(fmt.Errorf("open store %s: %w", s.name(), redisclient.Explain(err)), s.disconnect())
 		var moved bool
-		if address, moved = redisurl.MovedTo(err, address); !moved || moves == maximumMoves {
+		if address, moved = redisclient.MovedTo(err, address); !moved || moves == maximumMoves {
 			return err
 		}
 	}

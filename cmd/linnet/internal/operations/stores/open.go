@@ -19,7 +19,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/memory"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
 	"github.com/linnetmq/linnet/hooks/storage/redis"
-	"github.com/linnetmq/linnet/internal/redisurl"
+	"github.com/linnetmq/linnet/internal/redisclient"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -43,7 +43,7 @@ func Prepare(cfg *config.Config) (open func(*slog.Logger) (mqtt.Store, error), e
 		if err != nil {
 			return nil, cfg.KeyError("store.redis_url_file", err)
 		}
-		if _, err := redisurl.Parse(url); err != nil {
+		if _, err := redisclient.Parse(url); err != nil {
 			return nil, cfg.KeyError("store.redis_url", err)
 		}
 		return func(log *slog.Logger) (mqtt.Store, error) { return openRedis(cfg, url, log) }, nil

@@ -1,6 +1,6 @@
-// Package redisurl reads the addresses of Redis servers, as written in the configuration:
+// Package redisclient reads the addresses of Redis servers, as written in the configuration:
 // one server, some nodes of a Redis Cluster, or the Sentinels that know a master.
-package redisurl
+package redisclient
 
 import (
 	"context"
