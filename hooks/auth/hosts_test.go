@@ -144,8 +144,8 @@ func TestRedisCluster(t *testing.T) {
 	low, high := testdb.RedisCluster(t)
 	names := []string{"ann", "bob", "eve", "joe", "sue", "tom"}
 	for _, name := range names {
-		if low.Set(t.Context(), name, "x", 0).Err() != nil {
-			must(t, high.Set(t.Context(), name, "x", 0).Err())
+		if low.Do(t.Context(), "set", name, "x").Err() != nil {
+			must(t, high.Do(t.Context(), "set", name, "x").Err())
 		}
 	}
 	for _, hosts := range []string{low.Address, high.Address + "," + low.Address} {
@@ -160,7 +160,7 @@ func TestRedisCluster(t *testing.T) {
 func TestRedisSentinel(t *testing.T) {
 	t.Parallel()
 	master, sentinel, failover := testdb.RedisSentinel(t)
-	must(t, master.MSet(t.Context(), "ann", "x", "bob", "x").Err())
+	must(t, master.Do(t.Context(), "mset", "ann", "x", "bob", "x").Err())
 	b := redisBroker(t, redis.Options{URL: "redis://" + sentinel.Address + "?master_name=main", Layout: redis.GoAuth})
 	wantCode(t, "before", b.loginCode(t, "ann", "x"), packets.CodeSuccess)
 	failover()

@@ -1,11 +1,9 @@
-package redisclient_test
+package redisclient
 
 import (
 	"errors"
 	"fmt"
 	"testing"
-
-	"github.com/linnetmq/linnet/internal/redisclient"
 )
 
 func TestParse(t *testing.T) {
@@ -18,10 +16,10 @@ func TestParse(t *testing.T) {
 		"redis://:x@a,b:1/3?master_name=main&sentinel_password=y": "[a:26379 b:1] 3 x main y",
 		"redis://a?sentinel_password=y":                           "master_name is required when Sentinel credentials are set",
 	} {
-		s, err := redisclient.Parse(text)
+		parsed, err := Parse(text, Options{})
 		have := fmt.Sprint(err)
-		if err == nil {
-			have = fmt.Sprintf("%v %d %s %s %s", s.Hosts.Names, s.Options.DB, s.Options.Password, s.Master, s.SentinelPassword)
+		if s, ok := parsed.(*servers); ok {
+			have = fmt.Sprintf("%v %d %s %s %s", s.hosts.Names, s.options.DB, s.options.Password, s.master, s.sentinelPassword)
 		}
 		if have != want {
 			t.Errorf("%s: have %q, want %q", text, have, want)
@@ -35,7 +33,7 @@ func TestMovedTo(t *testing.T) {
 		"MOVED 3 127.0.0.1:7001": "127.0.0.1:7001", "MOVED 3 ::1:7001": "[::1]:7001", "MOVED 3 [::1]:7001": "[::1]:7001",
 		"open: MOVED 3 :7001": "[::2]:7001", "MOVED 3": "", "NOAUTH": "",
 	} {
-		if have, ok := redisclient.MovedTo(errors.New(answer), "[::2]:7000"); have != want || ok != (want != "") {
+		if have, ok := MovedTo(errors.New(answer), "[::2]:7000"); have != want || ok != (want != "") {
 			t.Errorf("%s: have %q, want %q", answer, have, want)
 		}
 	}

@@ -31,7 +31,7 @@ var modules = []struct{ root, users patterns }{
 		"~/identity/access ~/identity/acme ~/identity/adminauth ~/identity/brokerca ~/identity/certificates ~/identity/dynsec"},
 	{"github.com/quic-go/quic-go", "listeners/quic"},
 	{"github.com/rabbitmq/amqp091-go", "hooks/bridge/rabbitmq bench/bridge"},
-	{"github.com/redis/go-redis/v9", "hooks/auth/redis hooks/storage/redis internal/redisclient ~/identity/access test/testdb"},
+	{"github.com/redis/go-redis/v9", "internal/redisclient"},
 	{"github.com/rogpeppe/go-internal/diff", "test/golden"},
 	{"github.com/spf13/cobra", "~/command/* test/released"},
 	{"github.com/spf13/pflag", "~/command/* test/released"},

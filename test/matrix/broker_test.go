@@ -20,13 +20,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/internal/redisclient"
 	"github.com/linnetmq/linnet/test/crash"
 	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 	"github.com/linnetmq/linnet/test/testcert"
+	"github.com/linnetmq/linnet/test/testdb"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -73,7 +73,7 @@ type broker struct {
 	dir     string
 	cells   []*cell
 	process *crash.Process
-	redis   *redis.Client // nil unless the store is there
+	redis   redisclient.Conn // nil unless the store is there
 
 	certificates map[string]tls.Certificate // from the broker's CA, by user
 	proxied      string                     // the address of the listener behind a proxy, if any
@@ -230,18 +230,18 @@ func (b *broker) startRedis() (address string) {
 	if err := cmd.Start(); err != nil {
 		b.t.Fatal(err)
 	}
-	b.redis = redis.NewClient(&redis.Options{Addr: address, MaxRetries: -1})
+	b.redis = testdb.RedisClient(b.t, "redis://"+address)
 	b.t.Cleanup(func() {
 		_ = b.redis.Close()    // nothing is pending
 		_ = cmd.Process.Kill() // it may have ended
 		_ = cmd.Wait()         // it was killed
 	})
-	b.await("redis-server", func() bool { return b.redis.Ping(b.t.Context()).Err() == nil })
+	b.await("redis-server", func() bool { return b.redis.Do(b.t.Context(), "ping").Err() == nil })
 	return "redis://" + address
 }
 
 func (b *broker) setRedisMemory(bytes string) {
-	if err := b.redis.ConfigSet(b.t.Context(), "maxmemory", bytes).Err(); err != nil {
+	if err := b.redis.Do(b.t.Context(), "config", "set", "maxmemory", bytes).Err(); err != nil {
 		b.t.Fatal(err)
 	}
 }

@@ -16,13 +16,12 @@ import (
 	"testing"
 	"time"
 
-	client "github.com/redis/go-redis/v9"
-
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/crash"
 	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
+	"github.com/linnetmq/linnet/test/testdb"
 )
 
 // engines are what the next release leaves a store of.
@@ -127,9 +126,9 @@ func (s *server) startRedis(dir string) string {
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}
-	c := client.NewClient(&client.Options{Network: "unix", Addr: socket, MaxRetries: -1})
+	c := testdb.RedisClient(s.t, "unix://"+socket)
 	s.stop = append(s.stop, func() {
-		if err := c.Save(context.Background()).Err(); err != nil {
+		if err := c.Do(context.Background(), "save").Err(); err != nil {
 			s.t.Error(err)
 		}
 		_ = c.Close()          // it has nothing to say any more
@@ -137,7 +136,7 @@ func (s *server) startRedis(dir string) string {
 		_ = cmd.Wait()         // it was killed
 		_ = os.RemoveAll(at)   // best effort
 	})
-	for deadline := time.After(time.Minute); c.Ping(s.t.Context()).Err() != nil; {
+	for deadline := time.After(time.Minute); c.Do(s.t.Context(), "ping").Err() != nil; {
 		select {
 		case <-deadline:
 			s.t.Fatal("redis-server does not answer")

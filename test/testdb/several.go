@@ -11,8 +11,7 @@ import (
 	"testing"
 	"time"
 
-	client "github.com/redis/go-redis/v9"
-
+	"github.com/linnetmq/linnet/internal/redisclient"
 	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
@@ -33,7 +32,7 @@ func Silent(t testing.TB) string {
 
 // Node is a Redis server or Sentinel that ends with its test.
 type Node struct {
-	*client.Client
+	redisclient.Conn
 	Address string
 	// Kill simulates a crash.
 	Kill func()
@@ -53,7 +52,7 @@ func startNode(t testing.TB, configuration string, args ...string) *Node {
 		t.Fatalf("%v (the tests need the Debian package redis-server, or the like)", err)
 	}
 	n := &Node{Address: fmt.Sprint("127.0.0.1:", port), Kill: func() { _, _ = process.Process.Kill(), process.Wait() }}
-	n.Client = client.NewClient(&client.Options{Addr: n.Address, MaxRetries: -1, DialerRetries: 1, ReadTimeout: time.Minute})
+	n.Conn = RedisClient(t, "redis://"+n.Address)
 	t.Cleanup(func() {
 		n.Kill()
 		_ = n.Close() // the server is gone
@@ -68,7 +67,8 @@ func (n *Node) await(t testing.TB, want string, command ...any) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for {
-		answer, err := n.Do(ctx, command...).Result()
+		reply := n.Do(ctx, command...)
+		answer, err := reply.Val(), reply.Err()
 		if err == nil && strings.Contains(fmt.Sprint(answer), want) {
 			return
 		}

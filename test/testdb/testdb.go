@@ -18,7 +18,6 @@ import (
 
 	_ "github.com/go-sql-driver/mysql" // for Run
 	"github.com/jackc/pgx/v5/pgconn"
-	client "github.com/redis/go-redis/v9"
 
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -266,7 +265,10 @@ func newRedis() *Server {
 		}
 	}
 	s.run = func(text string) error {
-		c := client.NewClient(&client.Options{Network: "unix", Addr: filepath.Join(s.dir, "s"), ReadTimeout: time.Minute, MaxRetries: -1})
+		c, err := newRedisClient(s.url())
+		if err != nil {
+			return err
+		}
 		defer c.Close() //nolint:errcheck // the answer has come
 		var words []any
 		for word := range strings.SplitSeq(text, "\n") {

@@ -10,11 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	client "github.com/redis/go-redis/v9"
-
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/hooks/auth/internal/tenantfield"
+	"github.com/linnetmq/linnet/internal/redisclient"
 )
 
 // Layout selects the keys that hold users and permissions. Each is named after the broker that defined it.
@@ -36,7 +35,7 @@ const (
 
 // layout adds the commands for a user to a pipeline. The function it returns reads the
 // replies: nil if there is no such user.
-type layout func(ctx context.Context, p client.Pipeliner, name string) func() (*directory.User, error)
+type layout func(ctx context.Context, p redisclient.Pipeline, name string) func() (*directory.User, error)
 
 func (o *Options) layout() (layout, error) {
 	switch cmp.Or(o.Layout, Comqtt) {
@@ -56,10 +55,10 @@ func (o *Options) layout() (layout, error) {
 // keys holds key names or key prefixes.
 type keys struct{ users, permissions string }
 
-func (k keys) comqtt(ctx context.Context, p client.Pipeliner, name string) func() (*directory.User, error) {
+func (k keys) comqtt(ctx context.Context, p redisclient.Pipeline, name string) func() (*directory.User, error) {
 	user, permissions := p.HGet(ctx, k.users, name), p.HGetAll(ctx, k.permissions+":"+name)
 	return func() (*directory.User, error) {
-		if errors.Is(user.Err(), client.Nil) {
+		if errors.Is(user.Err(), redisclient.ErrNil) {
 			return nil, nil
 		}
 		var stored struct {
@@ -80,7 +79,7 @@ func (k keys) comqtt(ctx context.Context, p client.Pipeliner, name string) func(
 
 // emqx reads the hashes of EMQX's manual (access-control/authn/redis.md and authz/redis.md of
 // github.com/emqx/emqx-docs), and those of version 4 with password and the numbers 1 to 3.
-func (k keys) emqx(ctx context.Context, p client.Pipeliner, name string) func() (*directory.User, error) {
+func (k keys) emqx(ctx context.Context, p redisclient.Pipeline, name string) func() (*directory.User, error) {
 	user, permissions := p.HGetAll(ctx, k.users+":"+name), p.HGetAll(ctx, k.permissions+":"+name)
 	return func() (*directory.User, error) {
 		fields := user.Val()
@@ -125,13 +124,13 @@ var goAuthSets = []struct {
 	{":rwacls", auth.WriteOnly, true},
 }
 
-func goAuth(ctx context.Context, p client.Pipeliner, name string) func() (*directory.User, error) {
+func goAuth(ctx context.Context, p redisclient.Pipeline, name string) func() (*directory.User, error) {
 	// For a key of another type, which a client may name as its user, MGET returns no value and no
 	// error.
 	password, super := p.MGet(ctx, name), p.MGet(ctx, name+":su")
-	var sets [][2]*client.StringSliceCmd
+	var sets [][2]redisclient.Reply[[]string]
 	for _, set := range goAuthSets {
-		sets = append(sets, [2]*client.StringSliceCmd{p.SMembers(ctx, name+set.suffix), p.SMembers(ctx, "common"+set.suffix)})
+		sets = append(sets, [2]redisclient.Reply[[]string]{p.SMembers(ctx, name+set.suffix), p.SMembers(ctx, "common"+set.suffix)})
 	}
 	return func() (*directory.User, error) {
 		stored, ok := password.Val()[0].(string)

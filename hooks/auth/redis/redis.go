@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"sync"
 
-	client "github.com/redis/go-redis/v9"
-
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/internal/redisclient"
@@ -42,41 +40,36 @@ type Options struct {
 // New returns a Source for package auth. It does not wait for the server.
 func New(o Options) (*directory.Source, error) {
 	o.Name = cmp.Or(o.Name, "redis")
-	servers, err := redisclient.Parse(o.URL)
+	// A connection may turn out to be closed, so a command gets a second try.
+	servers, err := redisclient.Parse(o.URL, redisclient.Options{Authorities: o.Authorities, Retries: 1, Dials: 1})
+	if errors.Is(err, redisclient.ErrNoTLS) {
+		return nil, fmt.Errorf("%s: %w", o.Name, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: server URL: %w", o.Name, err)
 	}
-	options := servers.Options
-	if options.TLSConfig != nil {
-		options.TLSConfig.RootCAs = o.Authorities
-	} else if o.Authorities != nil {
-		return nil, fmt.Errorf("%s: a CA is configured, but the URL does not use TLS; use a URL such as rediss://host:6379", o.Name)
-	}
-	options.MaxRetries = 1 // on a connection that turns out to be closed
-	options.DialerRetries = 1
-	options.ContextTimeoutEnabled = true
 	b := &backend{servers: servers, byClientID: o.ByClientID}
 	if b.layout, err = o.layout(); err != nil {
 		return nil, fmt.Errorf("%s: %w", o.Name, err)
 	}
-	b.client = client.NewClient(options)
-	if servers.Master != "" || len(servers.Hosts.Names) > 1 {
+	b.client = servers.First()
+	if !servers.IsSingle() {
 		b.useAllServers()
 	}
 	return directory.New(b, o.Options)
 }
 
 type backend struct {
-	servers    *redisclient.Servers
+	servers    redisclient.Servers
 	layout     layout
 	byClientID bool
 
 	mu     sync.Mutex
-	client *client.Client         // of the first host
-	multi  client.UniversalClient // replaces client for a cluster or Sentinels; otherwise nil
+	client redisclient.Conn // of the first host
+	multi  redisclient.Conn // replaces client for a cluster or Sentinels; otherwise nil
 }
 
-func (b *backend) current() client.UniversalClient {
+func (b *backend) current() redisclient.Conn {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.multi != nil {
@@ -89,17 +82,9 @@ func (b *backend) current() client.UniversalClient {
 func (b *backend) useAllServers() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.multi != nil {
-		return
+	if b.multi == nil {
+		b.multi = b.servers.All()
 	}
-	s, o := b.servers, b.servers.Options
-	b.multi = client.NewUniversalClient(&client.UniversalOptions{
-		Addrs: s.Hosts.Names, IsClusterMode: s.Master == "",
-		MasterName: s.Master, SentinelUsername: s.SentinelUsername, SentinelPassword: s.SentinelPassword,
-		Username: o.Username, Password: o.Password, DB: o.DB, TLSConfig: o.TLSConfig, Protocol: o.Protocol, ClientName: o.ClientName,
-		DialTimeout: o.DialTimeout, ReadTimeout: o.ReadTimeout, WriteTimeout: o.WriteTimeout, PoolSize: o.PoolSize,
-		MaxRetries: o.MaxRetries, DialerRetries: o.DialerRetries, ContextTimeoutEnabled: true,
-	})
 }
 
 // Key returns the username, or the ClientID.
@@ -113,7 +98,7 @@ func (b *backend) Key(r *auth.Request) string {
 // Lookup reads a user and its permissions in one round trip. A server that redirects is part of a cluster.
 func (b *backend) Lookup(ctx context.Context, r *auth.Request) (*directory.User, error) {
 	user, err := b.lookup(ctx, b.Key(r))
-	if client.HasErrorPrefix(err, "MOVED") || client.HasErrorPrefix(err, "ASK") {
+	if redisclient.HasPrefix(err, "MOVED") || redisclient.HasPrefix(err, "ASK") {
 		b.useAllServers()
 		user, err = b.lookup(ctx, b.Key(r))
 	}
@@ -123,20 +108,14 @@ func (b *backend) Lookup(ctx context.Context, r *auth.Request) (*directory.User,
 func (b *backend) lookup(ctx context.Context, name string) (*directory.User, error) {
 	pipeline := b.current().Pipeline()
 	read := b.layout(ctx, pipeline, name)
-	commands, err := pipeline.Exec(ctx)
-	if err != nil && !errors.Is(err, client.Nil) {
+	if err := pipeline.Send(ctx); err != nil {
 		return nil, err
-	}
-	for _, c := range commands { // Exec returns only the first error
-		if err := c.Err(); err != nil && !errors.Is(err, client.Nil) {
-			return nil, err
-		}
 	}
 	return read()
 }
 
 // Ping checks that the server answers.
-func (b *backend) Ping(ctx context.Context) error { return classify(b.current().Ping(ctx).Err()) }
+func (b *backend) Ping(ctx context.Context) error { return classify(b.current().Do(ctx, "ping").Err()) }
 
 // Close closes the connections.
 func (b *backend) Close() error {
@@ -149,7 +128,7 @@ func (b *backend) Close() error {
 // classify distinguishes errors in one query, such as a key of the wrong type, from
 // those of an unavailable server.
 func classify(err error) error {
-	if client.HasErrorPrefix(err, "WRONGTYPE") || client.HasErrorPrefix(err, "NOPERM") {
+	if redisclient.HasPrefix(err, "WRONGTYPE") || redisclient.HasPrefix(err, "NOPERM") {
 		return fmt.Errorf("%w: %w", directory.ErrNoAnswer, err)
 	}
 	return redisclient.Explain(err)

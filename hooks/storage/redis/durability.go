@@ -37,8 +37,8 @@ func (s *Store) checkPersistence() error {
 	ctx, cancel := s.timeout()
 	defer cancel()
 	// Hosted servers forbid CONFIG, so only INFO is known about them.
-	settings, _ := s.client.ConfigGet(ctx, "*append*").Result()
-	info, _ := s.client.InfoMap(ctx).Result()
+	settings, _ := s.client.Config(ctx, "*append*")
+	info, _ := s.client.Info(ctx)
 	have, fix := persistenceOf(settings, info, s.synced.Load())
 	if have < s.opts.Persistence {
 		return &PersistenceError{Have: have, Fix: fix}
@@ -83,11 +83,11 @@ func persistenceOf(settings map[string]string, info map[string]map[string]string
 
 func (s *Store) checkDurability(ctx context.Context) error {
 	// Hosted servers forbid these commands, so nothing is known about them.
-	settings, err := s.client.ConfigGet(ctx, "*append*").Result()
+	settings, err := s.client.Config(ctx, "*append*")
 	if err != nil && ctx.Err() != nil {
 		return err
 	}
-	info, err := s.client.InfoMap(ctx, "server").Result()
+	info, err := s.client.Info(ctx, "server")
 	if err != nil && ctx.Err() != nil {
 		return err
 	}

@@ -186,7 +186,7 @@ func TestStoreServerComesBackEmpty(t *testing.T) {
 	s.kill()
 	s.start()
 	becomesLost(t, store, "the Redis server has lost the store's data")
-	if keys, err := s.client.Keys(t.Context(), "*").Result(); err != nil || len(keys) > 0 {
+	if keys, err := s.client.Do(t.Context(), "keys", "*").StringSlice(); err != nil || len(keys) > 0 {
 		t.Errorf("the server has the keys %q, %v; want none", keys, err)
 	}
 	wantRetained(t, s)
@@ -199,14 +199,14 @@ func TestStoreServerComesBackOld(t *testing.T) {
 	store := soon(t, s)
 	retain(store, "old")
 	beat := func() int {
-		n, err := s.client.Get(t.Context(), "{linnet}:beat").Int()
+		n, err := s.client.Do(t.Context(), "get", "{linnet}:beat").Int64()
 		if err != nil {
 			t.Fatal(err)
 		}
-		return n
+		return int(n)
 	}
 	eventually(t, "the message", func() bool { return store.Pending() == 0 })
-	if err := s.client.Save(t.Context()).Err(); err != nil {
+	if err := s.client.Do(t.Context(), "save").Err(); err != nil {
 		t.Fatal(err)
 	}
 	saved := beat()
@@ -215,7 +215,7 @@ func TestStoreServerComesBackOld(t *testing.T) {
 	s.kill()
 	s.start()
 	becomesLost(t, store, "the Redis server has lost the store's data")
-	eventually(t, "the end of the lease", func() bool { return s.client.Exists(t.Context(), "{linnet}:owner").Val() == 0 })
+	eventually(t, "the end of the lease", func() bool { return s.client.Do(t.Context(), "exists", "{linnet}:owner").Val() == int64(0) })
 	wantRetained(t, s, "old")
 }
 
@@ -229,7 +229,7 @@ func TestStoreAfterAnotherBroker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.client.Del(t.Context(), "{linnet}:owner").Err(); err != nil { // what time does
+	if err := s.client.Do(t.Context(), "del", "{linnet}:owner").Err(); err != nil { // what time does
 		t.Fatal(err)
 	}
 	wantRetained(t, s)
@@ -245,7 +245,7 @@ func TestStoreOfIdleBroker(t *testing.T) {
 	store := soon(t, s)
 	heard := make(chan error, 10)
 	store.Watch(func(err error) { heard <- err })
-	if err := s.client.Set(t.Context(), "{linnet}:fence", "2 b", 0).Err(); err != nil {
+	if err := s.client.Do(t.Context(), "set", "{linnet}:fence", "2 b").Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-heard; !errors.Is(err, mqtt.ErrStoreLost) || !strings.Contains(err.Error(), "another linnet (b)") {

@@ -24,8 +24,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/linnetmq/linnet/hooks/storage/internal/gate"
 	"github.com/linnetmq/linnet/hooks/storage/internal/health"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
@@ -57,7 +55,7 @@ type Options struct {
 
 const defaultPrefix = "linnet"
 
-func (o Options) fill() (Options, *redisclient.Servers, error) {
+func (o Options) fill() (Options, redisclient.Servers, error) {
 	if o.Owner == "" {
 		return o, nil, errors.New("redis options: Owner is empty")
 	}
@@ -76,33 +74,30 @@ func (o Options) fill() (Options, *redisclient.Servers, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	servers, err := redisclient.Parse(o.URL)
-	if err != nil {
-		return o, nil, fmt.Errorf("redis options: URL: %w", err)
-	}
-	client := servers.Options
 	// A command that is sent twice, or that an old connection delivers late,
 	// could undo a newer one. After a failure the store is reopened under a new
 	// token.
-	client.MaxRetries = -1
-	client.DialTimeout, client.ReadTimeout, client.WriteTimeout = o.Timeout, o.Timeout, o.Timeout
-	client.ContextTimeoutEnabled = true
+	servers, err := redisclient.Parse(o.URL, redisclient.Options{Timeout: o.Timeout, Retries: -1})
+	if err != nil {
+		return o, nil, fmt.Errorf("redis options: URL: %w", err)
+	}
 	return o, servers, nil
 }
 
 // Store is a kv.KV in a Redis server. It prevents two brokers from writing to one prefix: each Open has its
 // own fencing token, and the server rejects the batches of all but the latest (kv.ErrFenced).
 type Store struct {
-	opts   Options
-	client *redis.Client
-	names  []string     // {p}:k, {p}:v, {p}:fence, {p}:owner, {p}:beat
-	token  string       // the fencing token
-	beat   atomic.Int64 // the last known heartbeat counter
-	gate   gate.Gate
-	health health.Health
+	opts    Options
+	client  redisclient.Pool
+	address string
+	names   []string     // {p}:k, {p}:v, {p}:fence, {p}:owner, {p}:beat
+	token   string       // the fencing token
+	beat    atomic.Int64 // the last known heartbeat counter
+	gate    gate.Gate
+	health  health.Health
 
 	mu        sync.Mutex // one Apply at a time; guards writer, buf and records
-	writer    *redis.Conn
+	writer    redisclient.Conn
 	buf       []byte
 	records   int64 // number of records
 	waitAOF   atomic.Bool
@@ -152,7 +147,7 @@ const maximumMoves = 5
 // connect acquires the lease from the master that the Sentinels name or, in a Redis Cluster, from the server
 // that has the store's keys. A handle stays with that server; after a failover it fails, and the next one
 // finds the new server.
-func (s *Store) connect(servers *redisclient.Servers) error {
+func (s *Store) connect(servers redisclient.Servers) error {
 	ctx, cancel := s.timeout()
 	defer cancel()
 	address, err := servers.Find(ctx)
@@ -160,8 +155,8 @@ func (s *Store) connect(servers *redisclient.Servers) error {
 		return fmt.Errorf("locate Redis server: %w", err)
 	}
 	for moves := 0; ; moves++ {
-		s.client = redis.NewClient(servers.At(address))
-		s.writer = s.client.Conn()
+		s.address, s.client = address, servers.At(address)
+		s.writer = s.client.Reserve()
 		err := s.acquire()
 		if err == nil {
 			return nil
@@ -174,7 +169,7 @@ func (s *Store) connect(servers *redisclient.Servers) error {
 	}
 }
 
-func (s *Store) name() string { return s.client.Options().Addr + " prefix " + s.opts.Prefix }
+func (s *Store) name() string { return s.address + " prefix " + s.opts.Prefix }
 
 func (s *Store) disconnect() error { return errors.Join(s.writer.Close(), s.client.Close()) }
 
@@ -186,7 +181,7 @@ func (s *Store) timeout() (context.Context, context.CancelFunc) {
 func (s *Store) acquire() error {
 	ctx, cancel := s.timeout()
 	defer cancel()
-	reply, err := acquireScript.Run(ctx, s.writer, s.names, s.opts.Owner, s.opts.Lease.Milliseconds(), s.token, s.beat.Load()).Int64Slice()
+	reply, err := s.writer.Run(ctx, acquireScript, s.names, s.opts.Owner, s.opts.Lease.Milliseconds(), s.token, s.beat.Load()).Int64Slice()
 	if err != nil {
 		return replyError(err)
 	}
@@ -228,7 +223,7 @@ func (s *Store) heartbeat(ctx context.Context) {
 func (s *Store) renew(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
-	beat, err := renewScript.Run(ctx, s.client, s.names, s.token, s.opts.Owner, s.opts.Lease.Milliseconds(), s.beat.Load()).Int64()
+	beat, err := s.client.Run(ctx, renewScript, s.names, s.token, s.opts.Owner, s.opts.Lease.Milliseconds(), s.beat.Load()).Int64()
 	if err != nil {
 		return replyError(err)
 	}
@@ -256,7 +251,7 @@ func (s *Store) Apply(b *kv.Batch, durable bool) error {
 	ctx, cancel := s.timeout()
 	defer cancel()
 	s.buf = encode(s.buf[:0], b)
-	records, err := applyScript.Run(ctx, s.writer, s.names, s.token, s.buf, s.records, !b.Grows()).Int64()
+	records, err := s.writer.Run(ctx, applyScript, s.names, s.token, s.buf, s.records, !b.Grows()).Int64()
 	if cap(s.buf) > 4<<20 {
 		s.buf = nil
 	}
@@ -294,8 +289,8 @@ func (s *Store) Get(key, dst []byte) ([]byte, error) {
 	defer s.gate.Leave()
 	ctx, cancel := s.timeout()
 	defer cancel()
-	v, err := s.client.HGet(ctx, s.names[1], string(key)).Bytes()
-	if errors.Is(err, redis.Nil) {
+	v, err := s.client.Do(ctx, "hget", s.names[1], key).Text()
+	if errors.Is(err, redisclient.ErrNil) {
 		return dst, kv.ErrNotFound
 	}
 	if err != nil {
@@ -348,16 +343,19 @@ func (s *Store) Range(from, to []byte, reverse bool, fn func(k, v []byte) bool) 
 func (s *Store) page(low, high string, reverse bool) (keys []string, values []any, err error) {
 	ctx, cancel := s.timeout()
 	defer cancel()
+	command := []any{"zrange", s.names[0], low, high, "bylex", "limit", 0, rangePage}
 	if reverse {
-		low, high = high, low
+		command = []any{"zrange", s.names[0], high, low, "bylex", "rev", "limit", 0, rangePage}
 	}
-	keys, err = s.client.ZRangeArgs(ctx, redis.ZRangeArgs{
-		Key: s.names[0], Start: low, Stop: high, ByLex: true, Rev: reverse, Count: rangePage,
-	}).Result()
+	keys, err = s.client.Do(ctx, command...).StringSlice()
 	if err != nil || len(keys) == 0 {
 		return nil, nil, err
 	}
-	values, err = s.client.HMGet(ctx, s.names[1], keys...).Result()
+	command = []any{"hmget", s.names[1]}
+	for _, key := range keys {
+		command = append(command, key)
+	}
+	values, err = s.client.Do(ctx, command...).Slice()
 	return keys, values, err
 }
 
@@ -374,7 +372,7 @@ func (s *Store) Close() error {
 	if s.health.Err() == nil {
 		ctx, cancel := s.timeout()
 		defer cancel()
-		if err = releaseScript.Run(ctx, s.client, s.names, s.token).Err(); err != nil {
+		if err = s.client.Run(ctx, releaseScript, s.names, s.token).Err(); err != nil {
 			err = fmt.Errorf("close store %s: %w", s.name(), replyError(err))
 		}
 	}

@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	client "github.com/redis/go-redis/v9"
-
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/kv/kvtest"
 	"github.com/linnetmq/linnet/hooks/storage/redis"
+	"github.com/linnetmq/linnet/internal/redisclient"
 	"github.com/linnetmq/linnet/test/need"
+	"github.com/linnetmq/linnet/test/testdb"
 )
 
 // server is a redis-server of the test's own.
@@ -26,7 +26,7 @@ type server struct {
 	dir     string
 	args    []string
 	process *exec.Cmd
-	client  *client.Client
+	client  redisclient.Conn
 }
 
 // startServer starts one on a socket in a directory of its own.
@@ -37,7 +37,7 @@ func startServer(t *testing.T, args ...string) *server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &server{t: t, dir: dir, args: args, client: client.NewClient(&client.Options{Network: "unix", Addr: filepath.Join(dir, "s"), MaxRetries: -1})}
+	s := &server{t: t, dir: dir, args: args, client: testdb.RedisClient(t, "unix://"+filepath.Join(dir, "s"))}
 	s.start()
 	t.Cleanup(func() {
 		s.kill()
@@ -61,7 +61,7 @@ func (s *server) start() {
 		s.t.Fatal(err)
 	}
 	deadline := time.After(20 * time.Second)
-	for s.client.Ping(context.Background()).Err() != nil {
+	for s.client.Do(context.Background(), "ping").Err() != nil {
 		select {
 		case <-deadline:
 			s.t.Fatal("redis-server does not answer")
@@ -163,7 +163,7 @@ func TestFenced(t *testing.T) {
 	if err := a.Apply(put("k", "from a"), true); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.client.Del(ctx, "{linnet}:owner").Err(); err != nil { // what time does
+	if err := s.client.Do(ctx, "del", "{linnet}:owner").Err(); err != nil { // what time does
 		t.Fatal(err)
 	}
 	if err := a.Apply(put("k", "a again"), true); err != nil {
@@ -190,11 +190,11 @@ func TestHeartbeat(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	a := s.open(t, redis.Options{Owner: "a", Lease: 30 * time.Millisecond})
-	if err := s.client.Del(t.Context(), "{linnet}:owner").Err(); err != nil {
+	if err := s.client.Do(t.Context(), "del", "{linnet}:owner").Err(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "renewal", func() bool { return s.client.Get(t.Context(), "{linnet}:owner").Val() == "a" })
-	if err := s.client.Set(t.Context(), "{linnet}:fence", "2 b", 0).Err(); err != nil {
+	eventually(t, "renewal", func() bool { return s.client.Do(t.Context(), "get", "{linnet}:owner").Val() == "a" })
+	if err := s.client.Do(t.Context(), "set", "{linnet}:fence", "2 b").Err(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "fencing of an idle owner", func() bool {
@@ -241,7 +241,7 @@ func TestServerForgets(t *testing.T) {
 	s := startServer(t)
 	a := s.open(t, redis.Options{})
 	idle := s.open(t, redis.Options{Prefix: "idle", Lease: 300 * time.Millisecond})
-	if err := s.client.FlushAll(t.Context()).Err(); err != nil {
+	if err := s.client.Do(t.Context(), "flushall").Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.Apply(put("k", "v"), true); !errors.Is(err, kv.ErrFenced) || !strings.Contains(err.Error(), "lost the store's data") {
@@ -264,15 +264,15 @@ func TestFullServer(t *testing.T) {
 	if err := a.Apply(put("old", "v"), true); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.client.ConfigSet(t.Context(), "maxmemory", "1").Err(); err != nil {
+	if err := s.client.Do(t.Context(), "config", "set", "maxmemory", "1").Err(); err != nil {
 		t.Fatal(err)
 	}
 	beat := func() int {
-		n, err := s.client.Get(t.Context(), "{linnet}:beat").Int()
+		n, err := s.client.Do(t.Context(), "get", "{linnet}:beat").Int64()
 		if err != nil {
 			t.Fatal(err)
 		}
-		return n
+		return int(n)
 	}
 	before := beat()
 	eventually(t, "a renewed lease", func() bool { return beat() > before })
@@ -291,7 +291,7 @@ func TestFullServer(t *testing.T) {
 	if err := a.Apply(&removal, true); err != nil {
 		t.Errorf("Apply of a removal = %v", err)
 	}
-	if err := s.client.ConfigSet(t.Context(), "maxmemory", "0").Err(); err != nil {
+	if err := s.client.Do(t.Context(), "config", "set", "maxmemory", "0").Err(); err != nil {
 		t.Fatal(err)
 	}
 	for _, key := range []string{"old", "new"} {

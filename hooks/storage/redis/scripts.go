@@ -5,9 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/redisclient"
 )
 
 // In all scripts KEYS are {p}:k, {p}:v, {p}:fence, {p}:owner and {p}:beat. Redis
@@ -46,7 +45,7 @@ end
 // acquireScript takes the lease. ARGV: owner, lease in ms, fencing token, and the last known heartbeat, or 0
 // for a broker that has not had the store yet. One that has had it may only continue with the data it left.
 // It returns the new heartbeat, the number of records, and 1 if some had been evicted.
-var acquireScript = redis.NewScript(checkBeat + `
+var acquireScript = redisclient.NewScript(checkBeat + `
 local fence = redis.call('GET', KEYS[3])
 if ARGV[4] ~= '0' and string.match(fence or '', ' (.*)') ~= ARGV[1] then
 	return redis.error_reply('LINNETFENCED ' .. tostring(fence))
@@ -66,20 +65,20 @@ if fence ~= ARGV[1] then return redis.error_reply('LINNETFENCED ' .. tostring(fe
 
 // renewScript renews the lease. ARGV: fencing token, owner, lease in ms, last known heartbeat. It returns the
 // new heartbeat.
-var renewScript = redis.NewScript(checkFence + checkBeat + checkComplete + `
+var renewScript = redisclient.NewScript(checkFence + checkBeat + checkComplete + `
 redis.call('DEL', KEYS[4])
 redis.call('SET', KEYS[4], ARGV[2], 'PX', ARGV[3])
 return redis.call('INCR', KEYS[5])`)
 
 // releaseScript releases the lease. ARGV: fencing token.
-var releaseScript = redis.NewScript(checkFence + `
+var releaseScript = redisclient.NewScript(checkFence + `
 redis.call('DEL', KEYS[4])
 return 1`)
 
 // applyScript applies a batch. ARGV: fencing token, the operations as encode writes them, the expected number
 // of records (both keys may have been evicted), and 1 if the operations need no space. The operations are one
 // string because Redis limits the number of arguments. It returns the number of records.
-var applyScript = redis.NewScript(checkFence + checkComplete + `
+var applyScript = redisclient.NewScript(checkFence + checkComplete + `
 if records ~= tonumber(ARGV[3]) then return redis.error_reply('LINNETLOST ' .. records) end
 if ARGV[4] == '1' then redis.call('HDEL', KEYS[2], '') end
 local ops, pos = ARGV[2], 1

@@ -8,9 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
-
-	client "github.com/redis/go-redis/v9"
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/redis"
@@ -30,7 +27,7 @@ func TestStoreAfterCrash(t *testing.T) {
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.client.Set(t.Context(), "{linnet}:owner", "dead", time.Second).Err(); err != nil { // what a kill leaves
+	if err := s.client.Do(t.Context(), "set", "{linnet}:owner", "dead", "ex", 1).Err(); err != nil { // what a kill leaves
 		t.Fatal(err)
 	}
 	wantRetained(t, s, "kept")
@@ -42,12 +39,12 @@ func TestStoreRemovedByServer(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name    string
-		removed []string
+		removed []any
 		left    []string
 	}{
-		{"index", []string{"{linnet}:k"}, []string{"a", "b"}},
-		{"records", []string{"{linnet}:v"}, nil},
-		{"both", []string{"{linnet}:k", "{linnet}:v"}, nil},
+		{"index", []any{"{linnet}:k"}, []string{"a", "b"}},
+		{"records", []any{"{linnet}:v"}, nil},
+		{"both", []any{"{linnet}:k", "{linnet}:v"}, nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -56,7 +53,7 @@ func TestStoreRemovedByServer(t *testing.T) {
 			retain(store, "a")
 			retain(store, "b")
 			eventually(t, "the messages", func() bool { return store.Pending() == 0 })
-			if err := s.client.Del(t.Context(), test.removed...).Err(); err != nil {
+			if err := s.client.Do(t.Context(), append([]any{"del"}, test.removed...)...).Err(); err != nil {
 				t.Fatal(err)
 			}
 			becomesLost(t, store, "the Redis server has lost the store's data")
@@ -102,7 +99,7 @@ func TestCluster(t *testing.T) {
 	asked, port, _ := startClusterNode(t)
 	owner, ownerPort, ownerBus := startClusterNode(t)
 	ctx := t.Context()
-	if err := owner.client.ClusterAddSlotsRange(ctx, 0, 16383).Err(); err != nil {
+	if err := owner.client.Do(ctx, "cluster", "addslotsrange", 0, 16383).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := asked.client.Do(ctx, "CLUSTER", "MEET", "127.0.0.1", ownerPort, ownerBus).Err(); err != nil {
@@ -110,7 +107,7 @@ func TestCluster(t *testing.T) {
 	}
 	for _, s := range []*server{asked, owner} {
 		eventually(t, "the cluster", func() bool {
-			info, err := s.client.ClusterInfo(context.Background()).Result()
+			info, err := s.client.Do(context.Background(), "cluster", "info").Text()
 			return err == nil && strings.Contains(info, "cluster_state:ok")
 		})
 	}
@@ -127,7 +124,7 @@ func TestCluster(t *testing.T) {
 		t.Error(err)
 	}
 	mustClose(t, store)
-	if n := owner.client.HLen(ctx, "{linnet}:v").Val(); n != 1 {
+	if n := owner.client.Do(ctx, "hlen", "{linnet}:v").Val(); n != int64(1) {
 		t.Errorf("the server of the keys has %d records, want 1", n)
 	}
 	store = open()
@@ -166,7 +163,7 @@ func TestClientsMakeRoomOnFullServer(t *testing.T) {
 	if err := broker.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.client.ConfigSet(t.Context(), "maxmemory", "1").Err(); err != nil {
+	if err := s.client.Do(t.Context(), "config", "set", "maxmemory", "1").Err(); err != nil {
 		t.Fatal(err)
 	}
 	broker = start()
@@ -176,7 +173,7 @@ func TestClientsMakeRoomOnFullServer(t *testing.T) {
 	}
 	c.Disconnect(0)
 	eventually(t, "room", func() bool {
-		keys, err := s.client.ZRangeArgs(t.Context(), client.ZRangeArgs{Key: "{linnet}:k", Start: "[q", Stop: "(r", ByLex: true}).Result()
+		keys, err := s.client.Do(t.Context(), "zrange", "{linnet}:k", "[q", "(r", "bylex").StringSlice()
 		return err == nil && len(keys) == 0
 	})
 	if err := broker.Close(); err != nil {

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -9,8 +8,6 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	client "github.com/redis/go-redis/v9"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/ldapauth"
@@ -23,6 +20,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/internal/pemfile"
+	"github.com/linnetmq/linnet/internal/redisclient"
 	"github.com/linnetmq/linnet/rest/apitypes"
 )
 
@@ -56,7 +54,7 @@ func forEachDatabase(a *config.Access, remembered *verified.Passwords, log *slog
 	})
 	add("redis", func(url string, o directory.Options) (*directory.Source, error) {
 		c := &a.Redis
-		client.SetLogger(driverLog{log}) // otherwise it writes to standard error
+		redisclient.SetLogger(log)
 		authorities, err := loadCAs(c.CAFile)
 		if err != nil {
 			return nil, err
@@ -66,14 +64,6 @@ func forEachDatabase(a *config.Access, remembered *verified.Passwords, log *slog
 	})
 	add("http", func(url string, o directory.Options) (*directory.Source, error) { return openHTTP(&a.HTTP, url, o) })
 	add("ldap", func(url string, o directory.Options) (*directory.Source, error) { return ldapauth.New(&a.LDAP, url, o) })
-}
-
-// driverLog receives the log output of go-redis, which also returns its errors.
-type driverLog struct{ log *slog.Logger }
-
-// Printf logs a line.
-func (l driverLog) Printf(_ context.Context, format string, args ...any) {
-	l.log.Debug("redis client", "text", fmt.Sprintf(format, args...))
 }
 
 func openHTTP(c *config.HTTPUsers, url string, o directory.Options) (*directory.Source, error) {

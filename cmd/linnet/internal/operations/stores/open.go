@@ -43,7 +43,7 @@ func Prepare(cfg *config.Config) (open func(*slog.Logger) (mqtt.Store, error), e
 		if err != nil {
 			return nil, cfg.KeyError("store.redis_url_file", err)
 		}
-		if _, err := redisclient.Parse(url); err != nil {
+		if _, err := redisclient.Parse(url, redisclient.Options{}); err != nil {
 			return nil, cfg.KeyError("store.redis_url", err)
 		}
 		return func(log *slog.Logger) (mqtt.Store, error) { return openRedis(cfg, url, log) }, nil
