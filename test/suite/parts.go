@@ -22,17 +22,20 @@ type part struct {
 	startsRaced bool
 }
 
+// shuffle finds tests that depend on their order. Its seed is fixed, so that a commit gets the same order in every run.
+const shuffle = "-shuffle=1"
+
 // short is "make test". It is the only part that uses Go's result cache, which does not see third-party programs.
 var short = part{name: "short", flags: []string{"-short"}}
 
 // full is "make test-all". Long parts come first, so that no core is idle at the end.
 var full = []part{
 	{
-		name: "raced", race: true, flags: []string{"-shuffle=on"},
+		name: "raced", race: true, flags: []string{shuffle},
 		selects: func(d declared) bool { return !inCore(d) && !startsPrograms(d) && !needsNoRaceDetector(d) },
 	},
-	{name: "programs", flags: []string{"-shuffle=on", "-p=1"}, selects: startsPrograms, startsRaced: true, likeShort: true},
-	{name: "core", race: true, flags: []string{"-shuffle=on"}, selects: inCore},
+	{name: "programs", flags: []string{shuffle, "-p=1"}, selects: startsPrograms, startsRaced: true, likeShort: true},
+	{name: "core", race: true, flags: []string{shuffle}, selects: inCore},
 	// The other modules run without the race detector, because some client libraries have races of their own.
 	// -mod=mod updates their go.mod to match ours, and "make tidy" detects an uncommitted update.
 	{name: "browser", module: "dashboard/browser", flags: []string{"-mod=mod"}},
@@ -40,7 +43,7 @@ var full = []part{
 	// and the full size of those that do less with it.
 	{name: "unraced", selects: func(d declared) bool { return d.noRace || needsNoRaceDetector(d) || d.sized && !startsPrograms(d) }, likeShort: true},
 	// Package mqtt once more, with a store behind every server.
-	{name: "stored", env: []string{"LINNET_TEST_STORE=1"}, flags: []string{"-shuffle=on"}, selects: inCore},
+	{name: "stored", env: []string{"LINNET_TEST_STORE=1"}, flags: []string{shuffle}, selects: inCore},
 	{name: "clients", module: "test/interop/clients", flags: []string{"-mod=mod"}},
 	{name: "examples", module: "examples", flags: []string{"-mod=mod"}},
 	{name: "deploy", module: "deploy/test"},
