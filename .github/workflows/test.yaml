@@ -16,6 +16,7 @@ concurrency:
 
 env:
   CGO_ENABLED: "0" # like a release; the race detector turns it on where needed
+  GOFLAGS: -gcflags=all=-dwarf=false # as in .ci/run
 
 defaults:
   run:
