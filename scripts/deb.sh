@@ -2,7 +2,7 @@
 # Builds the Debian package from the work tree. With --install, as root, it also installs the
 # package, runs the binary, and removes the package:
 #   scripts/deb.sh [--install] [OUT]
-# VERSION and ARCH (amd64, arm64, arm) can be set. Use scripts/dist.sh for releases.
+# VERSION and ARCH (amd64, arm64, arm) can be set. It uses your Go settings, so it reuses earlier builds. Use scripts/dist.sh for releases.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -36,6 +36,8 @@ if dpkg-query -W -f '${Status}' linnet 2>/dev/null | grep -q 'ok installed'; the
 fi
 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=300 -o Acquire::Retries=3 "$(realpath "$out")" >/dev/null
 linnet version
+# Only a binary that is linked to the C library may depend on it.
+if [ "$(go env CGO_ENABLED)" = 0 ]; then [ "$(dpkg-query -W -f '${Depends}' linnet)" = adduser ]; fi
 getent passwd linnet >/dev/null
 # The unit must be enabled even if systemd is not running, as in an image.
 [ -L /etc/systemd/system/multi-user.target.wants/linnet.service ]

@@ -237,7 +237,6 @@ func exportData(t *testing.T, paths []string) importer.Lookup {
 	files := map[string]string{}
 	if len(paths) > 0 {
 		cmd := exec.CommandContext(t.Context(), "go", append([]string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, paths...)...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		cmd.Stderr = os.Stderr
 		out, err := cmd.Output()
 		if err != nil {

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"compress/gzip"
+	"debug/elf"
 	"fmt"
 	"io"
 	"io/fs"
@@ -55,13 +57,33 @@ func (b *build) debFiles() *entries {
 // compressDoc compresses a document as Debian policy requires.
 func compressDoc(text []byte) []byte { return compressed(text, gzip.BestCompression) }
 
+// libcDependency returns the version of glibc that a binary needs, as a Debian dependency. Only a trial with cgo needs any.
+func libcDependency(program []byte) []string {
+	file, err := elf.NewFile(bytes.NewReader(program))
+	if err != nil {
+		return nil
+	}
+	symbols, _ := file.ImportedSymbols() // a static binary has no such table
+	newest := -1
+	for _, s := range symbols {
+		var minor int
+		if _, err := fmt.Sscanf(s.Version, "GLIBC_2.%d", &minor); err == nil {
+			newest = max(newest, minor)
+		}
+	}
+	if newest < 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("libc6 (>= 2.%d)", newest)}
+}
+
 func (b *build) deb(w io.Writer) error {
 	info := nfpm.WithDefaults(&nfpm.Info{
 		Name: "linnet", Arch: b.debian, Platform: "linux", Version: b.version, VersionSchema: "semver", Release: "1", MTime: b.time,
 		Section: "net", Priority: "optional", Maintainer: b.maintainer, Homepage: b.homepage(),
 		Description: "MQTT broker for MQTT 3.1, 3.1.1 and 5.0\nSupports TCP, TLS, WebSocket, QUIC and Unix sockets. A single binary that\nincludes publish, subscribe and benchmark clients.",
 		Overridables: nfpm.Overridables{
-			Depends:    []string{"adduser"},
+			Depends:    append([]string{"adduser"}, libcDependency(b.program)...),
 			Recommends: []string{"ca-certificates"},
 			Scripts:    nfpm.Scripts{PostInstall: b.path("deploy/deb/postinst"), PreRemove: b.path("deploy/deb/prerm"), PostRemove: b.path("deploy/deb/postrm")},
 		},

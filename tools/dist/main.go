@@ -22,7 +22,7 @@ func main() {
 	flag.StringVar(&r.source, "source", "", "`directory` of the repository")
 	flag.StringVar(&r.out, "out", "", "`directory` for the files")
 	flag.StringVar(&r.version, "version", "", "`version` in place of that of the commit")
-	flag.BoolVar(&r.trial, "trial", false, "make Debian packages alone, and quickly: they are not reproducible")
+	flag.BoolVar(&r.trial, "trial", false, "make only Debian packages, with your own Go settings: they are not reproducible")
 	flag.Parse()
 	if err := r.make(flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "dist:", err)

@@ -47,15 +47,14 @@ func (r *release) build(p platform) (*build, error) {
 	return b, err
 }
 
-// goCommand runs go for a platform, or for the host, without the user's own settings.
+// goCommand runs go for a platform, or for the host. A release ignores the user's own settings. A trial keeps them, so that it
+// finds the packages that other go commands have compiled.
 func (r *release) goCommand(p platform, args ...string) (string, error) {
-	flags := "-mod=readonly -trimpath -buildvcs=true"
-	if r.trial { // reuse the build cache of ordinary builds
-		flags = "-mod=readonly"
+	env := []string{"GOOS=" + p.os, "GOARCH=" + p.arch, "GOWORK=off", "GOAMD64=v1", "GOARM64=v8.0", "GOARM=7"}
+	if !r.trial {
+		env = append(env, "GOFLAGS=-mod=readonly -trimpath -buildvcs=true", "CGO_ENABLED=0")
 	}
-	return r.command([]string{
-		"GOOS=" + p.os, "GOARCH=" + p.arch, "GOFLAGS=" + flags, "CGO_ENABLED=0", "GOWORK=off", "GOAMD64=v1", "GOARM64=v8.0", "GOARM=7",
-	}, "go", args...)
+	return r.command(env, "go", args...)
 }
 
 // command runs a program in the repository, and returns what it prints.
