@@ -45,8 +45,8 @@ func TestCutConnections(t *testing.T) {
 	}
 }
 
-// inFakeTime runs a test of a broker without a store. Pebble cannot run in fake time, because it shares channels
-// between its instances.
+// inFakeTime runs a test of a broker in this process. Its disk must not fail, because a failed store blocks Pebble's
+// goroutines forever.
 func inFakeTime(t *testing.T, b *InProcess, test func(*testing.T)) {
 	t.Helper()
 	b.InMemory = true

@@ -1,7 +1,9 @@
 package crash
 
 import (
+	"fmt"
 	"strings"
+	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -24,6 +26,18 @@ func pebbleStore(d mqtt.Durability, wrap func(vfs.FS) vfs.FS) func(vfs.FS) (*mqt
 			return nil, err
 		}
 		return &mqtt.Options{Store: store, Durability: d}, nil
+	}
+}
+
+// What was acknowledged survives power cuts at random moments. TestPowerCut does the same in real time, over TCP.
+func TestPowerCutInFakeTime(t *testing.T) {
+	t.Parallel()
+	for seed, unsynced := range []int{0, 50, 95} {
+		t.Run(fmt.Sprintf("%d percent kept", unsynced), func(t *testing.T) {
+			t.Parallel()
+			b := &InProcess{Options: pebbleStore(mqtt.DurabilityFsync, nil), Unsynced: unsynced, Seed: uint64(seed)}
+			inFakeTime(t, b, func(t *testing.T) { mustHold(t, b, Config{Seed: 100 + uint64(seed), Kills: 2}) })
+		})
 	}
 }
 
