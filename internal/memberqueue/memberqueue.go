@@ -8,5 +8,8 @@ import "strings"
 // ConvertedNotebook has a record once all member queues of a store have only plain messages.
 const ConvertedNotebook = "members/converted"
 
+// Prefix begins the ClientID of a member queue.
+const Prefix = "linnet:member:"
+
 // Is reports whether a ClientID is that of a member queue.
-func Is(clientID string) bool { return strings.HasPrefix(clientID, "linnet:member:") }
+func Is(clientID string) bool { return strings.HasPrefix(clientID, Prefix) }

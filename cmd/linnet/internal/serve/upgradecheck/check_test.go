@@ -52,14 +52,15 @@ func installationOf(t *testing.T, settings string, responses map[string]string) 
 }
 
 func TestPlainInstallation(t *testing.T) {
-	const earlier = "releases before 0.9"
+	const earlier, outside = "releases before 0.9", "builds and other programs"
 	for _, tt := range []struct{ name, file, release, node, change, uninspected string }{
 		{name: "no data", file: "other", uninspected: "the effects of an upgrade"},
-		{name: "0.5 is running", file: datadir.LockFile, node: `{"version": "0.5.0"}`, change: earlier},
-		{name: "0.8 is recorded", file: datadir.LockFile, release: "0.8\n", change: earlier},
-		{name: "0.9 is running", file: datadir.LockFile, node: `{"version": "0.9.0-dev-d4ce673b"}`},
-		{name: "0.9 is recorded", file: datadir.LockFile, release: "0.9\n"},
-		{name: "unknown release", file: datadir.LockFile, uninspected: earlier},
+		{name: "0.5 is running", file: datadir.LockFile, node: `{"version": "0.5.0"}`, change: earlier, uninspected: outside},
+		{name: "0.8 is recorded", file: datadir.LockFile, release: "0.8\n", change: earlier, uninspected: outside},
+		{name: "0.9 is running", file: datadir.LockFile, node: `{"version": "0.9.0-dev-d4ce673b"}`, uninspected: outside},
+		{name: "0.9 is recorded", file: datadir.LockFile, release: "0.9\n", uninspected: outside},
+		{name: "this release", file: datadir.LockFile, release: string(datadir.CurrentRelease())},
+		{name: "unknown release", file: datadir.LockFile, uninspected: outside + ", " + earlier},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
@@ -71,6 +72,14 @@ func TestPlainInstallation(t *testing.T) {
 				t.Errorf("got %q", r)
 			}
 		})
+	}
+}
+
+func TestMemberQueues(t *testing.T) {
+	const clients = `{"clients": [{"client_id": "linnet:member:b"}, {"client_id": "pump", "username": "linnet:member:c"}]}`
+	r := run(t.Context(), installationOf(t, "data_dir: .", map[string]string{"/clients": clients}), "0.9", items)
+	if len(r.Changes) != 1 || !strings.HasPrefix(r.Changes[0], "queues of former members (linnet:member:b): ") {
+		t.Errorf("got %q", r.Changes)
 	}
 }
 
