@@ -139,7 +139,7 @@ func TestWhoMayJoin(t *testing.T) {
 		conf := identityOf(t, ca, edgeCertificate("edge"))
 		e := openEdge(t, conf, address)
 		awaitEdge(t, e, address)
-		for _, k := range []kind{kindRaft, kindReport, kindClient} {
+		for _, k := range []kind{kindRaft, kindReport, kindProposal} {
 			if !refused(t, conf, address, k) {
 				t.Errorf("a connection of kind %c was accepted", k)
 			}

@@ -23,7 +23,7 @@ func TestHandshakeNamesClusterAndNode(t *testing.T) {
 	defer g.stop(0)
 	g.lead()
 	own := g.nodes[0].id()
-	for _, k := range []kind{kindRaft, kindReport, kindClient, kindMux, kindLink, kindJoin} {
+	for _, k := range []kind{kindRaft, kindReport, kindMux, kindLink, kindJoin, kindProposal} {
 		for want, refusal := range map[nodeID]string{
 			own:                                 "",
 			{Node: own.Node}:                    "",

@@ -157,7 +157,7 @@ func (p *port) serveMux(conn net.Conn) {
 	if err != nil {
 		return
 	}
-	queueStreams(session, p.queues[kindClient])
+	queueStreams(session, p.clients)
 }
 
 // acceptCallbacks queues the streams that the leader opens with CallBack, until the port is closed.
@@ -182,7 +182,7 @@ func (e *Edge) Callbacks() net.Listener { return e.port.callbacks }
 func CallBack(client net.Conn) (net.Conn, error) {
 	from, ok := client.(*muxStream)
 	if !ok {
-		return nil, errors.New("the node is reconnecting to the leader; try again in 30 seconds")
+		return nil, errors.New("no node has relayed this connection")
 	}
 	stream, err := from.session.OpenStream()
 	if err != nil {

@@ -28,7 +28,7 @@ func (s *multiplexer) client(t *testing.T, p *port) (there, here net.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	here, err = p.queues[kindClient].Accept()
+	here, err = p.clients.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}

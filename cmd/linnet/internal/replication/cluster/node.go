@@ -391,7 +391,7 @@ func (n *Node) Leader() (address string, changed <-chan struct{}) {
 }
 
 // Clients returns the listener for clients that other nodes have accepted.
-func (n *Node) Clients() net.Listener { return n.port.queues[kindClient] }
+func (n *Node) Clients() net.Listener { return n.port.clients }
 
 // DialLeader connects to the leader on behalf of a client accepted here. It also returns that node's address,
 // since the leader may change at any time.

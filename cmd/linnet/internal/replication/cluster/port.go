@@ -25,7 +25,6 @@ type kind byte
 const (
 	kindRaft     kind = 'r' // Raft's own messages
 	kindReport   kind = 's' // reports, see report
-	kindClient   kind = 'c' // one relayed client; release 0.8 dials it for a while after a kindMux has failed
 	kindMux      kind = 'm' // multiplexed clients, see multiplexer
 	kindLink     kind = 'l' // a link, see link.go
 	kindJoin     kind = 'j' // an edge node's reports, see edges.go
@@ -45,6 +44,7 @@ type port struct {
 	admit     func(*portConn, kind) error // checks incoming connections
 	listener  net.Listener
 	queues    map[kind]*queue
+	clients   *queue // the streams of the kindMux connections
 	callbacks *queue // see CallBack
 	log       *slog.Logger
 	wg        sync.WaitGroup
@@ -66,6 +66,10 @@ type queue struct {
 	once  sync.Once
 }
 
+func newQueue(name string) *queue {
+	return &queue{addr: address(name), conns: make(chan net.Conn), done: make(chan struct{})}
+}
+
 // address is a node's advertised address.
 type address string
 
@@ -75,7 +79,7 @@ func (a address) String() string { return string(a) }
 // newPort returns a port from which a node can dial.
 func newPort(conf *peerconn.Credentials) *port {
 	p := &port{tls: conf, queues: map[kind]*queue{}, handshakes: map[string]int{}, refused: map[string]time.Time{}, conns: map[net.Conn]*string{}}
-	p.callbacks = &queue{addr: address(""), conns: make(chan net.Conn), done: make(chan struct{})}
+	p.callbacks = newQueue("")
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
@@ -86,9 +90,9 @@ func listen(ctx context.Context, on, name string, conf *peerconn.Credentials, gr
 		return nil, err
 	}
 	p := newPort(conf)
-	p.serverTLS, p.admit, p.listener, p.log = greeter, admit, l, log
-	for _, k := range []kind{kindRaft, kindReport, kindClient, kindMux, kindLink, kindJoin, kindProposal} {
-		p.queues[k] = &queue{addr: address(name), conns: make(chan net.Conn), done: make(chan struct{})}
+	p.serverTLS, p.admit, p.listener, p.clients, p.log = greeter, admit, l, newQueue(name), log
+	for _, k := range []kind{kindRaft, kindReport, kindMux, kindLink, kindJoin, kindProposal} {
+		p.queues[k] = newQueue(name)
 	}
 	p.wg.Go(p.accept)
 	p.wg.Go(p.acceptMultiplexed)
@@ -286,7 +290,7 @@ func (p *port) close() {
 	p.mu.Unlock()
 	p.cancel()
 	if p.listener != nil {
-		_ = p.listener.Close()
+		_, _ = p.listener.Close(), p.clients.Close()
 	}
 	for _, q := range p.queues {
 		_ = q.Close()

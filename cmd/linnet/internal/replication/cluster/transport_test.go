@@ -100,10 +100,7 @@ func (m inMemory) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 // over, since the candidate would wait for longer after a refusal.
 func TestCandidateWaitsForALeaseGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		end := func() *queue {
-			return &queue{addr: address("m"), conns: make(chan net.Conn), done: make(chan struct{})}
-		}
-		here, there := end(), end()
+		here, there := newQueue("m"), newQueue("m")
 		open := func(own, other *queue) *raft.NetworkTransport {
 			return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: inMemory{own, other}, MaxPool: 1, Logger: hclog.NewNullLogger()})
 		}
