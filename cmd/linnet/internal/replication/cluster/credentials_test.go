@@ -100,7 +100,7 @@ func TestRotateCA(t *testing.T) {
 	o := g.opts[g.read("a", 1)]
 	outdated := newCertFiles(t, 1, old)[0]
 	outdated.trust(old, next)
-	if _, err := probe(t.Context(), withHandshake(newPort(outdated.load(t)).dial, anyCluster), &o, o.Address); err == nil {
+	if _, err := probe(t.Context(), withHandshake(newPort(nil, outdated.load(t)).dial, anyCluster), &o, o.Address); err == nil {
 		t.Error("a certificate of the removed CA is still accepted")
 	}
 }

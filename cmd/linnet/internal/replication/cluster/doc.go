@@ -21,7 +21,7 @@
 //   - reconcile.go: the periodic loop that bootstraps the cluster, adds voters, triggers elections and
 //     compacts the log.
 //   - snapshots.go, pack.go: sending the replica to a node that is too far behind.
-//   - port.go, identity.go, admission.go: the mTLS port between nodes, and who may use it.
+//   - port.go, network.go, identity.go, admission.go: the mTLS port between nodes, and who may use it.
 //   - dialtest.go: testing that new connections would succeed after the certificates have changed.
 //   - handshake.go, directory.go, checksum.go: detecting a wrong node, cluster or directory, and replicas that differ.
 //   - link.go, mux.go: the connections that carry other nodes' clients.

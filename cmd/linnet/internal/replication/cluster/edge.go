@@ -35,6 +35,8 @@ type EdgeOptions struct {
 	// Status fills in the node's load and condition. It must not block.
 	Status func(*EdgeStatus)
 	Logger *slog.Logger
+	// Network is as in Options.
+	Network Network
 }
 
 // Check returns an error if a node with these options could never join.
@@ -78,7 +80,7 @@ func OpenEdge(o EdgeOptions) (*Edge, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
 	}
-	e := &Edge{opts: o, port: newPort(o.TLS), watched: map[string]bool{}, views: map[string]view{}, changed: make(chan struct{}), report: make(chan struct{})}
+	e := &Edge{opts: o, port: newPort(o.Network, o.TLS), watched: map[string]bool{}, views: map[string]view{}, changed: make(chan struct{}), report: make(chan struct{})}
 	e.dial, e.dialTests = withHandshake(e.port.dial, e.clusterID), map[string]*dialTest{}
 	e.mux.dial, e.mux.callbacks = e.dial, e.port
 	for _, address := range o.Join {

@@ -99,7 +99,7 @@ func TestWhoMayJoin(t *testing.T) {
 	}
 	// refused reports whether a data node closes a connection of some kind without accepting it.
 	refused := func(t *testing.T, conf *peerconn.Credentials, address string, k kind) bool {
-		conn, err := withHandshake(newPort(conf).dial, anyCluster)(t.Context(), address, k)
+		conn, err := withHandshake(newPort(nil, conf).dial, anyCluster)(t.Context(), address, k)
 		if err != nil {
 			return true
 		}

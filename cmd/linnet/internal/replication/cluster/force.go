@@ -95,7 +95,7 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p ForcePreview,
 	if p.Current, err = n.log.readTime(upToDateKey); err != nil {
 		return p, err
 	}
-	dial := n.newDialer(newPort(n.opts.TLS))
+	dial := n.newDialer(newPort(n.opts.Network, n.opts.TLS))
 	names := slices.Concat(voters, n.opts.Machines)
 	slices.Sort(names)
 	names = slices.DeleteFunc(slices.Compact(names), func(m string) bool { return m == n.opts.Address })

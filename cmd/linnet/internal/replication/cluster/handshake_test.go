@@ -30,7 +30,7 @@ func TestHandshakeNamesClusterAndNode(t *testing.T) {
 			{Cluster: own.Cluster, Node: "b:1"}: "check DNS",
 			{Cluster: "other", Node: own.Node}:  "before a restore",
 		} {
-			conn, err := newPort(nil).dial(t.Context(), own.Node, k|kindNamed)
+			conn, err := newPort(nil, nil).dial(t.Context(), own.Node, k|kindNamed)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -147,7 +147,7 @@ func TestForceComparesTermsFirst(t *testing.T) {
 		if to != voters[1] {
 			return nil, errCut
 		}
-		return newPort(nil).dial(ctx, to, k)
+		return newPort(nil, nil).dial(ctx, to, k)
 	}
 	for term, refused := range map[uint64]bool{theirs.term - 1: true, theirs.term: false} {
 		stored := n.log.StoreLog(&raft.Log{Index: theirs.index + 100, Term: term})

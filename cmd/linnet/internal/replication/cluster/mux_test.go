@@ -12,11 +12,11 @@ import (
 // sharedPort returns a port, and connections to it for clients.
 func sharedPort(t *testing.T) (*port, *multiplexer) {
 	t.Helper()
-	p, err := listen(t.Context(), "127.0.0.1:0", "a", nil, nil, admitAll, nil)
-	if err != nil {
+	p := newPort(nil, nil)
+	if err := p.listen(t.Context(), "127.0.0.1:0", "a", nil, admitAll, nil); err != nil {
 		t.Fatal(err)
 	}
-	from := newPort(nil)
+	from := newPort(nil, nil)
 	t.Cleanup(p.close)
 	return p, &multiplexer{dial: from.dial}
 }

@@ -117,7 +117,8 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if err := n.log.claim(o.Address); err != nil {
 		return nil, errors.Join(err, n.closeFiles())
 	}
-	if n.port, err = listen(ctx, o.Listen, o.Address, o.TLS, o.TLS.ServerConfig(n.verifyPeer), n.accept, o.Logger); err != nil {
+	n.port = newPort(o.Network, o.TLS)
+	if err := n.port.listen(ctx, o.Listen, o.Address, o.TLS.ServerConfig(n.verifyPeer), n.accept, o.Logger); err != nil {
 		return nil, fmt.Errorf("listen for cluster connections: %w", errors.Join(err, n.closeFiles()))
 	}
 	n.dial = n.newDialer(n.port)

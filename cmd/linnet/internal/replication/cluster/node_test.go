@@ -301,7 +301,7 @@ func TestFailedLeadershipTransfer(t *testing.T) {
 	g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
 		quick(i, o)
 		o.dial = func(ctx context.Context, to string, k kind) (net.Conn, error) {
-			c, err := newPort(nil).dial(ctx, to, k)
+			c, err := newPort(nil, nil).dial(ctx, to, k)
 			return holding{c, held}, err
 		}
 	})
@@ -382,7 +382,7 @@ func (l *links) dialer(from string) dialer {
 		if l.cut[ends] {
 			return nil, errCut
 		}
-		c, err := newPort(nil).dial(ctx, to, k)
+		c, err := newPort(nil, nil).dial(ctx, to, k)
 		if err == nil {
 			l.conns[c] = ends
 		}

@@ -74,7 +74,7 @@ func TestCertificates(t *testing.T) {
 		o := g.opts[leader]
 		o.Timeout = time.Minute // for the refusal to come
 		stranger.use(&o)
-		_, err := probe(t.Context(), withHandshake(newPort(o.TLS).dial, anyCluster), &o, o.Address)
+		_, err := probe(t.Context(), withHandshake(newPort(nil, o.TLS).dial, anyCluster), &o, o.Address)
 		if timeout, ok := errors.AsType[net.Error](err); err == nil || ok && timeout.Timeout() {
 			t.Errorf("%s: %v; want the connection to be refused", name, err)
 		}
@@ -200,8 +200,8 @@ func TestRefuseAnotherStore(t *testing.T) {
 // Connections that say nothing keep out only others of their host, and nobody waits for them.
 func TestTooManyHandshakes(t *testing.T) {
 	t.Parallel()
-	p, err := listen(t.Context(), "127.0.0.1:0", "a", nil, nil, admitAll, nil)
-	if err != nil {
+	p := newPort(nil, nil)
+	if err := p.listen(t.Context(), "127.0.0.1:0", "a", nil, admitAll, nil); err != nil {
 		t.Fatal(err)
 	}
 	defer p.close()

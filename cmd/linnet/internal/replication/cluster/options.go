@@ -60,6 +60,10 @@ type Options struct {
 
 	Logger *slog.Logger // nil: none
 
+	// Network and BootTime replace TCP and the kernel's clock for leases, so that a test can run nodes in fake time.
+	Network  Network
+	BootTime func() time.Duration
+
 	// For tests.
 	dial     dialer        // lets tests partition the network; nil uses the port
 	fs       vfs.FS        // for stores that are never sent as a snapshot; nil uses the OS
@@ -99,6 +103,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.Reserve == 0 {
 		o.Reserve = 64 << 20
+	}
+	if o.BootTime == nil {
+		o.BootTime = bootTime
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

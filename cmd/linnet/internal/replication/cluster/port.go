@@ -39,6 +39,7 @@ const (
 
 // port is the single TCP port for all traffic between nodes.
 type port struct {
+	network   Network
 	tls       *peerconn.Credentials       // for outgoing connections; nil without TLS
 	serverTLS *tls.Config                 // for incoming connections
 	admit     func(*portConn, kind) error // checks incoming connections
@@ -76,27 +77,30 @@ type address string
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-// newPort returns a port from which a node can dial.
-func newPort(conf *peerconn.Credentials) *port {
-	p := &port{tls: conf, queues: map[kind]*queue{}, handshakes: map[string]int{}, refused: map[string]time.Time{}, conns: map[net.Conn]*string{}}
+// newPort returns a port from which a node can dial. A nil network means TCP.
+func newPort(network Network, conf *peerconn.Credentials) *port {
+	if network == nil {
+		network = tcp{}
+	}
+	p := &port{network: network, tls: conf, queues: map[kind]*queue{}, handshakes: map[string]int{}, refused: map[string]time.Time{}, conns: map[net.Conn]*string{}}
 	p.callbacks = newQueue("")
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
-func listen(ctx context.Context, on, name string, conf *peerconn.Credentials, greeter *tls.Config, admit func(*portConn, kind) error, log *slog.Logger) (*port, error) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", on)
+// listen makes a new port accept connections. name is the address by which the other nodes know it.
+func (p *port) listen(ctx context.Context, on, name string, greeter *tls.Config, admit func(*portConn, kind) error, log *slog.Logger) error {
+	l, err := p.network.Listen(ctx, on)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	p := newPort(conf)
 	p.serverTLS, p.admit, p.listener, p.clients, p.log = greeter, admit, l, newQueue(name), log
 	for _, k := range []kind{kindRaft, kindReport, kindMux, kindLink, kindJoin, kindProposal} {
 		p.queues[k] = newQueue(name)
 	}
 	p.wg.Go(p.accept)
 	p.wg.Go(p.acceptMultiplexed)
-	return p, nil
+	return nil
 }
 
 // accept ends when the port is closed.
@@ -265,8 +269,8 @@ var (
 
 // Abort ends the connection as a crash would: the other end reads an error.
 func (c *portConn) Abort() {
-	if tcp, ok := c.raw.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // fails only if the connection is already broken
+	if socket, ok := c.raw.(*net.TCPConn); ok {
+		_ = socket.SetLinger(0) // fails only if the connection is already broken
 	}
 	_ = c.raw.Close() // the owner's Close does the rest
 }
@@ -328,7 +332,7 @@ func (p *port) dialWith(ctx context.Context, to string, k kind, conf *tls.Config
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)() // shutdown must not wait for a node that is gone
-	raw, err := (&net.Dialer{Control: setUserTimeout}).DialContext(ctx, "tcp", to)
+	raw, err := p.network.Dial(ctx, to)
 	if err != nil {
 		return nil, err
 	}

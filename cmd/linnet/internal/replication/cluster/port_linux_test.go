@@ -27,8 +27,8 @@ func TestCloseWhileDialing(t *testing.T) {
 	}
 	silent := fmt.Sprintf("127.0.0.1:%d", name.(*unix.SockaddrInet4).Port)
 	own := freeAddresses(t, 1)[0]
-	p, err := listen(context.Background(), own, own, nil, nil, admitAll, nil)
-	if err != nil {
+	p := newPort(nil, nil)
+	if err := p.listen(context.Background(), own, own, nil, admitAll, nil); err != nil {
 		t.Fatal(err)
 	}
 	results := make(chan error, 8)

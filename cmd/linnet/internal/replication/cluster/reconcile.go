@@ -78,7 +78,7 @@ func (n *Node) reconcile(peers []*peer) (settled bool) {
 		return !n.triggerElection() && !n.grant.isBlank()
 	}
 	if n.grant.renew(n.opts.Address, term.number, time.Now(), n.grantDuration()) {
-		term.recordGrant(n.opts.Address, bootTime(), n.voters())
+		term.recordGrant(n.opts.Address, n.opts.BootTime(), n.voters())
 	}
 	if n.leasedCommitIndex(term) > 0 {
 		n.service.record(time.Now(), n.opts.Timeout)

@@ -58,7 +58,7 @@ func checkPeerReleases(ctx context.Context, o Options) error {
 	ctx, cancel := context.WithTimeout(ctx, releaseCheckTimeout)
 	defer cancel()
 	o.Timeout = releaseCheckTimeout
-	dial := withHandshake(newPort(o.TLS).dial, anyCluster)
+	dial := withHandshake(newPort(o.Network, o.TLS).dial, anyCluster)
 	answers := make([]report, len(o.Machines))
 	var wg sync.WaitGroup
 	for i, address := range o.Machines {

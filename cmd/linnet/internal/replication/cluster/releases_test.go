@@ -90,7 +90,7 @@ func TestEdgeNodeOfAnOldReleaseIsRefused(t *testing.T) {
 	g := newGroup(t, t.TempDir(), 1, noTimeout)
 	g.start(0)
 	defer g.stop(0)
-	conn, err := newPort(nil).dial(t.Context(), g.opts[0].Address, kindJoin)
+	conn, err := newPort(nil, nil).dial(t.Context(), g.opts[0].Address, kindJoin)
 	if err != nil {
 		t.Fatal(err)
 	}

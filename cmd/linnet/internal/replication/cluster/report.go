@@ -172,7 +172,7 @@ func (n *Node) exchange(o *peer) (err error) {
 		o.lines = bufio.NewReaderSize(o.conn, maxReportSize)
 	}
 	request, term := n.ownReport(), n.leadingTerm()
-	asked, askedAt := bootTime(), time.Now()
+	asked, askedAt := n.opts.BootTime(), time.Now()
 	if term != nil && !n.runsOldRelease(o.address) { // it would relay its clients to this node
 		request.Term, request.Complete = term.number, n.leasedCommitIndex(term)
 	}

@@ -92,7 +92,7 @@ func (t *Term) leased() bool {
 		return false
 	}
 	now := time.Now()
-	return certainlyAhead(e.at.Sub(now), time.Duration(e.at.UnixNano()-now.UnixNano())) || bootTime() < e.boot
+	return certainlyAhead(e.at.Sub(now), time.Duration(e.at.UnixNano()-now.UnixNano())) || t.node.opts.BootTime() < e.boot
 }
 
 // leaseExpiry is the end of a lease. bootTime decides, but needs a system call, which time.Now does not.
@@ -101,9 +101,9 @@ type leaseExpiry struct {
 	at   time.Time     // no later than boot, unless the host is suspended
 }
 
-func newLeaseExpiry(boot time.Duration) *leaseExpiry {
+func (t *Term) newLeaseExpiry(boot time.Duration) *leaseExpiry {
 	now := time.Now() // first, so that a delay shortens the lease
-	return &leaseExpiry{boot, now.Add(boot - bootTime())}
+	return &leaseExpiry{boot, now.Add(boot - t.node.opts.BootTime())}
 }
 
 // certainlyAhead reports whether an instant is still ahead, given the time until then by two clocks. The monotonic
@@ -132,7 +132,7 @@ func (t *Term) recordGrant(node string, asked time.Duration, voters []string) {
 	}
 	slices.SortFunc(all, func(a, b time.Duration) int { return cmp.Compare(b, a) })
 	// Leave a margin for clock drift.
-	t.until.Store(newLeaseExpiry(all[quorum-1] + t.node.grantDuration()*15/16))
+	t.until.Store(t.newLeaseExpiry(all[quorum-1] + t.node.grantDuration()*15/16))
 	close(t.renewed)
 	t.renewed = make(chan struct{})
 }

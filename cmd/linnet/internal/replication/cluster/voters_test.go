@@ -82,7 +82,7 @@ func TestHistoriesOfLostReplies(t *testing.T) {
 			g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
 				quick(i, o)
 				o.dial = func(ctx context.Context, to string, k kind) (net.Conn, error) {
-					c, err := newPort(nil).dial(ctx, to, k)
+					c, err := newPort(nil, nil).dial(ctx, to, k)
 					if err == nil && k&^kindNamed == kindRaft {
 						c = &lossyConn{Conn: c, to: to, loss: loss}
 					}
