@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/internal/gate"
 	"github.com/linnetmq/linnet/hooks/storage/internal/space"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/waitlock"
 )
 
 // Store wraps Pebble so that a failing or full disk never takes the process down:
@@ -41,7 +42,7 @@ type Store struct {
 	// ballast reserves space for when the disk is full.
 	ballast *ballast
 
-	mu      sync.Mutex // one Apply at a time; guards the batches
+	mu      waitlock.Mutex // one Apply at a time; guards the batches
 	batch   *pebble.Batch
 	indexed *pebble.Batch      // for batches that delete ranges
 	lanes   lanes              // see fillBatch

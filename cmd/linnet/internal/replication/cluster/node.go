@@ -18,6 +18,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/peerconn"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/internal/waitlock"
 )
 
 // Node is the local member of the Raft cluster.
@@ -38,9 +39,9 @@ type Node struct {
 	shutdown func() raft.Future // Raft's Shutdown, of which only the first future waits for its goroutines
 
 	reconfiguring sync.Mutex // see reconfigure
-	snapshotting  sync.Mutex // serializes snapshots, each of which sets its own TrailingLogs
-	revoking      sync.Mutex // serializes SetRevoked
-	marking       sync.Mutex // serializes changes of memberKey
+	snapshotting  waitlock.Mutex // serializes snapshots, each of which sets its own TrailingLogs
+	revoking      waitlock.Mutex // serializes SetRevoked
+	marking       waitlock.Mutex // serializes changes of memberKey
 
 	leads    chan bool  // from Raft: this node gained or lost leadership
 	failures chan error // capacity 1: the first fatal error

@@ -10,12 +10,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/waitlock"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
@@ -29,7 +29,7 @@ type snapshots struct {
 	extra  kv.Batch      // written atomically with each snapshot
 	sent   atomic.Uint64 // numbers the copies
 
-	mu sync.Mutex // held while the metadata is replaced
+	mu waitlock.Mutex // held while the metadata is replaced
 }
 
 // snapshotKey is the metadata key of the latest snapshot.
