@@ -72,40 +72,42 @@ func BenchmarkChecksum(b *testing.B) {
 func TestDivergedReplica(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
-	g := newGroup(t, t.TempDir(), 3, quick)
-	g.start(0, 1, 2)
-	defer g.stop(0, 1, 2)
-	g.writeToAll("a", 10)
-	put(t, g.nodes[2].state.current(), "stray", 1)
-	for _, n := range g.nodes {
-		eventually(t, "that every node names the same replica", func() bool {
-			return !slices.ContainsFunc(n.Status().Machines, func(m Machine) bool { return m.Diverged != (m.Address == g.opts[2].Address) })
-		})
-	}
-	g.awaitBlocker("data differs")
-	if err := g.nodes[2].mayCampaign(); !errors.Is(err, errDiverged) {
-		t.Errorf("the node may campaign: %v", err)
-	}
-	g.stop(2)
-	os.RemoveAll(g.opts[2].Dir)
-	g.start(2)
-	eventually(t, "a comparison", func() bool { return !g.nodes[2].Status().Machines[1].Compared.IsZero() })
-	g.awaitBlocker("")
+	withFounders(t, []int{0, 2}, func(t *testing.T, founder int) {
+		g := newGroupFoundedBy(t, founder, t.TempDir(), 3, quick)
+		g.start(0, 1, 2)
+		defer g.stop(0, 1, 2)
+		g.writeToAll("a", 10)
+		put(t, g.nodes[2].state.current(), "stray", 1)
+		for _, n := range g.nodes {
+			eventually(t, "that every node names the same replica", func() bool {
+				return !slices.ContainsFunc(n.Status().Machines, func(m Machine) bool { return m.Diverged != (m.Address == g.opts[2].Address) })
+			})
+		}
+		g.awaitBlocker("data differs")
+		if err := g.nodes[2].mayCampaign(); !errors.Is(err, errDiverged) {
+			t.Errorf("the node may campaign: %v", err)
+		}
+		g.stop(2)
+		os.RemoveAll(g.opts[2].Dir)
+		g.start(2)
+		eventually(t, "a comparison", func() bool { return !g.nodes[2].Status().Machines[1].Compared.IsZero() })
+		g.awaitBlocker("")
 
-	// A node that returns with other data is not called safe before its first comparison.
-	g.stop(2)
-	g.awaitBlocker("unreachable")
-	if err := os.WriteFile(filepath.Join(Replica(g.opts[2].Dir), filePrefix+"stray"), make([]byte, 9), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	g.start(2)
-	eventually(t, "the difference", func() bool {
-		return slices.ContainsFunc(g.nodes[:2], func(n *Node) bool {
-			s := n.Status()
-			if len(s.RestartBlockers()) == 0 {
-				t.Fatal("a restart is called safe")
-			}
-			return s.Serves && slices.ContainsFunc(s.Machines, func(m Machine) bool { return m.Diverged })
+		// A node that returns with other data is not called safe before its first comparison.
+		g.stop(2)
+		g.awaitBlocker("unreachable")
+		if err := os.WriteFile(filepath.Join(Replica(g.opts[2].Dir), filePrefix+"stray"), make([]byte, 9), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		g.start(2)
+		eventually(t, "the difference", func() bool {
+			return slices.ContainsFunc(g.nodes[:2], func(n *Node) bool {
+				s := n.Status()
+				if len(s.RestartBlockers()) == 0 {
+					t.Fatal("a restart is called safe")
+				}
+				return s.Serves && slices.ContainsFunc(s.Machines, func(m Machine) bool { return m.Diverged })
+			})
 		})
 	})
 }

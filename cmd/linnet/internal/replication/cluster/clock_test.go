@@ -33,33 +33,35 @@ func TestMedianClock(t *testing.T) {
 // The machine that leads is lost, and another one leads whose clock is wrong.
 func TestClocksDiffer(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
-		o.Timeout = time.Second
-		o.ahead = []time.Duration{0, time.Hour, time.Minute}[i]
-	})
-	g.start(0, 1, 2)
-	defer g.stop(0, 1, 2)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	eventually(t, "a refusal because of the clock", func() bool { // after a stall there are other reasons for a while
-		leader, _ := g.lead()
-		_, err := g.nodes[leader].Successor(g.opts[1].Address)
-		if err == nil {
-			t.Fatal("handed over to a machine whose clock is an hour ahead")
-		}
-		return leader == 1 || strings.Contains(err.Error(), "clock")
-	})
-	for range 2 {
-		leader, _ := g.lead()
-		for i, n := range g.nodes {
-			for n != nil && time.Until(n.Now()).Round(10*time.Second) != time.Minute {
-				select {
-				case <-ctx.Done():
-					t.Fatalf("machine %d goes by %v, want the middle one of the clocks", i, n.Now())
-				case <-time.After(10 * time.Millisecond):
+	withFounders(t, []int{0, 1, 2}, func(t *testing.T, founder int) {
+		g := newGroupFoundedBy(t, founder, t.TempDir(), 3, func(i int, o *Options) {
+			o.Timeout = time.Second
+			o.ahead = []time.Duration{0, time.Hour, time.Minute}[i]
+		})
+		g.start(0, 1, 2)
+		defer g.stop(0, 1, 2)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		eventually(t, "a refusal because of the clock", func() bool { // at first there are other reasons
+			leader, _ := g.lead()
+			_, err := g.nodes[leader].Successor(g.opts[1].Address)
+			if err == nil {
+				t.Fatal("handed over to a machine whose clock is an hour ahead")
+			}
+			return leader == 1 || strings.Contains(err.Error(), "clock")
+		})
+		for range 2 {
+			leader, _ := g.lead()
+			for i, n := range g.nodes {
+				for n != nil && time.Until(n.Now()).Round(10*time.Second) != time.Minute {
+					select {
+					case <-ctx.Done():
+						t.Fatalf("machine %d goes by %v, want the middle one of the clocks", i, n.Now())
+					case <-time.After(10 * time.Millisecond):
+					}
 				}
 			}
+			g.stop(leader)
 		}
-		g.stop(leader)
-	}
+	})
 }

@@ -17,10 +17,12 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/storagetest"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/test/crash"
+	"github.com/linnetmq/linnet/test/faketime"
 	"github.com/linnetmq/linnet/test/need"
 )
 
-// pool lends groups of three machines to tests, which leave them empty.
+// pool lends groups of three nodes to tests, which leave them empty. They run in real time, because the suites start
+// subtests, which a synctest bubble does not allow.
 type pool struct {
 	t    *testing.T
 	mu   sync.Mutex
@@ -40,7 +42,7 @@ func (p *pool) open(t *testing.T, dir string) kv.KV {
 		if n := len(p.free); n > 0 {
 			term, p.free = p.free[n-1], p.free[:n-1]
 		} else {
-			g := newGroup(p.t, p.t.TempDir(), 3, nil)
+			g := newGroup(p.t, p.t.TempDir(), 3, func(_ int, o *Options) { o.MemoryBudget, o.BootTime = 0, nil })
 			p.t.Cleanup(func() { g.stop(0, 1, 2) })
 			g.start(0, 1, 2)
 			_, term = g.lead()
@@ -94,11 +96,13 @@ func TestStoreContract(t *testing.T) {
 func TestCrashCheckDetectsUseOfTheLocalClock(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
-	m := newNodes(t, ahead)
-	m.clock = (*Node).wallClock
-	r := run(t, m, crash.Config{Seed: 3, Kills: 100, Events: 300, Patience: time.Minute, Seek: crash.SessionLost})
-	if r.Rules()[crash.SessionLost] == 0 {
-		t.Errorf("the loss was not found, only %v\n%s", r.Rules(), r)
-	}
-	t.Logf("found after %d kills", r.Kills)
+	faketime.Test(t, func(t *testing.T) {
+		m := newNodes(t, ahead)
+		m.clock = (*Node).wallClock
+		r := run(t, m, crash.Config{Seed: 3, Kills: 100, Events: 300, Patience: time.Minute, Seek: crash.SessionLost})
+		if r.Rules()[crash.SessionLost] == 0 {
+			t.Errorf("the loss was not found, only %v\n%s", r.Rules(), r)
+		}
+		t.Logf("found after %d kills", r.Kills)
+	})
 }

@@ -6,15 +6,16 @@ import (
 	"net"
 	"os"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/storage"
+	"github.com/linnetmq/linnet/internal/waitlock"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/test/crash"
+	"github.com/linnetmq/linnet/test/faketime"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -27,7 +28,7 @@ type nodes struct {
 	kills int
 	force bool // the second machine that is lost is forced to go on alone, and meets the others again
 
-	mu       sync.Mutex
+	mu       waitlock.Mutex
 	served   *Term // nil: the broker was killed
 	leader   int
 	server   *mqtt.Server
@@ -37,8 +38,8 @@ type nodes struct {
 func newNodes(t *testing.T, change func(*Options)) *nodes {
 	m := &nodes{links: newLinks(), clock: (*Node).Now}
 	m.g = newGroup(t, t.TempDir(), 3, func(_ int, o *Options) {
-		o.Timeout = 0 // the default: with a shorter one a busy processor ends most terms
-		o.dial = m.links.dialer(o.Address)
+		o.Timeout = 0 // the default
+		o.dial = m.links.dialer(o)
 		if change != nil {
 			change(o)
 		}
@@ -81,8 +82,7 @@ func (m *nodes) serveIn(node *Node, term *Term) error {
 	return errors.Join(server.AddHook(new(auth.AllowHook), nil), server.AddListener(m.listener), server.Serve())
 }
 
-// Start implements crash.Broker. A term may end by itself where the processor is busy: then
-// the next one serves, as in a process.
+// Start implements crash.Broker. If a term ends by itself, the next one serves, as in a process.
 func (m *nodes) Start(context.Context) (func(context.Context) (net.Conn, error), error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -164,7 +164,7 @@ func (m *nodes) goOnAlone(forced, other int) error {
 func run(t *testing.T, m *nodes, cfg crash.Config) *crash.Report {
 	cfg.Trouble = func(bool) {} // a term that ends may refuse something
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute) // of fake time, which a hundred kills must not use up
 	defer cancel()
 	r, err := crash.Run(ctx, m, cfg)
 	if err != nil {
@@ -174,28 +174,32 @@ func run(t *testing.T, m *nodes, cfg crash.Config) *crash.Report {
 }
 
 // Nothing that was acknowledged is lost with a leader, when all machines end, or when one was forced
-// to go on alone that meets the others again. While another one
-// is elected nothing comes; on a busy processor that may take longer than crash.Config expects.
+// to go on alone that meets the others again. While another one is elected nothing comes, which may take longer than
+// crash.Config expects.
 func TestCrash(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
-	m := newNodes(t, nil)
-	m.force = true
-	r := run(t, m, crash.Config{Seed: 1, Kills: 6, Events: 300, Patience: time.Minute})
-	if len(r.Violations) > 0 || r.Stored == 0 || r.Received == 0 {
-		t.Errorf("%s\nbroken: %v", r, r.Rules())
-	}
+	faketime.Test(t, func(t *testing.T) {
+		m := newNodes(t, nil)
+		m.force = true
+		r := run(t, m, crash.Config{Seed: 1, Kills: 6, Events: 300, Patience: time.Minute})
+		if len(r.Violations) > 0 || r.Stored == 0 || r.Received == 0 {
+			t.Errorf("%s\nbroken: %v", r, r.Rules())
+		}
+	})
 }
 
 // The checks of TestCrash can fail: a leader that does not wait for the others loses messages.
 func TestCrashCheckDetectsALeaderThatSkipsTheQuorum(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
-	m := newNodes(t, func(o *Options) { o.ackEarly = true })
-	r := run(t, m, crash.Config{Seed: 2, Kills: 10, Events: 300, Patience: 300 * time.Millisecond, Seek: crash.MessageLost})
-	if r.Rules()[crash.MessageLost] == 0 {
-		t.Errorf("the loss was not found, only %v\n%s", r.Rules(), r)
-	}
+	faketime.Test(t, func(t *testing.T) {
+		m := newNodes(t, func(o *Options) { o.ackEarly = true })
+		r := run(t, m, crash.Config{Seed: 2, Kills: 10, Events: 300, Patience: 300 * time.Millisecond, Seek: crash.MessageLost})
+		if r.Rules()[crash.MessageLost] == 0 {
+			t.Errorf("the loss was not found, only %v\n%s", r.Rules(), r)
+		}
+	})
 }
 
 // ahead has the clock of a machine that is often elected two hours ahead.
@@ -210,8 +214,10 @@ func ahead(o *Options) {
 func TestCrashWithAWrongClock(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
-	m := newNodes(t, ahead)
-	if r := run(t, m, crash.Config{Seed: 3, Kills: 6, Events: 300, Patience: time.Minute}); len(r.Violations) > 0 || r.Received == 0 {
-		t.Errorf("%s\nbroken: %v", r, r.Rules())
-	}
+	faketime.Test(t, func(t *testing.T) {
+		m := newNodes(t, ahead)
+		if r := run(t, m, crash.Config{Seed: 3, Kills: 6, Events: 300, Patience: time.Minute}); len(r.Violations) > 0 || r.Received == 0 {
+			t.Errorf("%s\nbroken: %v", r, r.Rules())
+		}
+	})
 }

@@ -19,7 +19,7 @@ func newCertFiles(t *testing.T, count int, ca *testcert.Certificate) (all []cert
 	for range count {
 		f := certFiles(t.TempDir())
 		f.trust(ca)
-		f.use(ca.Issue(testcert.ForHosts(loopbackHost())))
+		f.use(ca.Issue(testcert.ForHosts(host)))
 		all = append(all, f)
 	}
 	return all
@@ -66,41 +66,43 @@ func (g *group) awaitBlocker(want string) {
 func TestRotateCA(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
-	old, next := testcert.Authority("old"), testcert.Authority("next")
-	files := newCertFiles(t, 4, old)
-	g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
-		quick(i, o)
-		o.TLS = files[i].load(t)
-	})
-	g.start(0, 1, 2)
-	defer g.stop(0, 1, 2)
-	files[3].use(old.Issue(edgeCertificate("edge")))
-	e := openEdge(t, files[3].load(t), g.opts[0].Address)
-	g.awaitBlocker("")
-	eventually(t, "the edge node", func() bool { return len(g.nodes[0].edges.list()) == 1 })
+	withFounders(t, []int{0, 1}, func(t *testing.T, founder int) {
+		old, next := testcert.Authority("old"), testcert.Authority("next")
+		files := newCertFiles(t, 4, old)
+		g := newGroupFoundedBy(t, founder, t.TempDir(), 3, func(i int, o *Options) {
+			quick(i, o)
+			o.TLS = files[i].load(t)
+		})
+		g.start(0, 1, 2)
+		defer g.stop(0, 1, 2)
+		files[3].use(old.Issue(edgeCertificate("edge")))
+		e := openEdge(t, g.network, files[3].load(t), g.opts[0].Address)
+		g.awaitBlocker("")
+		eventually(t, "the edge node", func() bool { return len(g.nodes[0].edges.list()) == 1 })
 
-	files[0].use(next.Issue(testcert.ForHosts(loopbackHost())))
-	g.awaitBlocker("add its CA to that file")
-	files[0].trust(old, next)
-	g.awaitBlocker("not signed by the CA")
-	eventually(t, "the edge node's problem", func() bool { return len(e.connectionProblems()) > 0 })
-	for _, f := range files {
-		f.trust(old, next)
-	}
-	for _, f := range files[1:3] {
-		f.use(next.Issue(testcert.ForHosts(loopbackHost())))
-	}
-	files[3].use(next.Issue(edgeCertificate("edge")))
-	for _, f := range files {
-		f.trust(next)
-	}
-	g.awaitBlocker("")
-	eventually(t, "a healthy edge node", func() bool { return len(e.connectionProblems()) == 0 })
-	g.stop(g.write("a", 1))
-	o := g.opts[g.read("a", 1)]
-	outdated := newCertFiles(t, 1, old)[0]
-	outdated.trust(old, next)
-	if _, err := probe(t.Context(), withHandshake(newPort(nil, outdated.load(t)).dial, anyCluster), &o, o.Address); err == nil {
-		t.Error("a certificate of the removed CA is still accepted")
-	}
+		files[0].use(next.Issue(testcert.ForHosts(host)))
+		g.awaitBlocker("add its CA to that file")
+		files[0].trust(old, next)
+		g.awaitBlocker("not signed by the CA")
+		eventually(t, "the edge node's problem", func() bool { return len(e.connectionProblems()) > 0 })
+		for _, f := range files {
+			f.trust(old, next)
+		}
+		for _, f := range files[1:3] {
+			f.use(next.Issue(testcert.ForHosts(host)))
+		}
+		files[3].use(next.Issue(edgeCertificate("edge")))
+		for _, f := range files {
+			f.trust(next)
+		}
+		g.awaitBlocker("")
+		eventually(t, "a healthy edge node", func() bool { return len(e.connectionProblems()) == 0 })
+		g.stop(g.write("a", 1))
+		o := g.opts[g.read("a", 1)]
+		outdated := newCertFiles(t, 1, old)[0]
+		outdated.trust(old, next)
+		if _, err := probe(t.Context(), withHandshake(newPort(o.Network, outdated.load(t)).dial, anyCluster), &o, o.Address); err == nil {
+			t.Error("a certificate of the removed CA is still accepted")
+		}
+	})
 }

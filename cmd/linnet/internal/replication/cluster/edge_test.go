@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/peerconn"
+	"github.com/linnetmq/linnet/test/faketime"
 	"github.com/linnetmq/linnet/test/testcert"
 )
 
@@ -33,9 +34,9 @@ func edgeCertificate(name string) *x509.Certificate {
 	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{EdgeDNSName}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 }
 
-func openEdge(t *testing.T, conf *peerconn.Credentials, join ...string) *Edge {
+func openEdge(t *testing.T, network Network, conf *peerconn.Credentials, join ...string) *Edge {
 	t.Helper()
-	e, err := OpenEdge(EdgeOptions{Join: join, Name: "edge", TLS: conf, Status: func(*EdgeStatus) {}, Logger: slog.New(slog.DiscardHandler)})
+	e, err := OpenEdge(EdgeOptions{Join: join, Name: "edge", TLS: conf, Network: network, Status: func(*EdgeStatus) {}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,30 +63,31 @@ func awaitEdge(t *testing.T, e *Edge, want string) {
 // An edge node that knows one data node finds the others, and follows the leader when that one is gone.
 func TestEdgeFollowsTheLeader(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, t.TempDir(), 3, nil)
-	g.start(0, 1, 2)
-	t.Cleanup(func() { g.stop(0, 1, 2) })
-	first, _ := g.lead()
-	e := openEdge(t, nil, g.opts[first].Address)
-	awaitEdge(t, e, g.opts[first].Address)
-	for s := g.nodes[first].Status(); s.Spare() < 1; s = g.nodes[first].Status() {
-		<-time.After(10 * time.Millisecond)
-	}
-	if err := g.nodes[first].TransferLeadership(); err != nil {
-		t.Log(err) // the others then hold an election
-	}
-	g.stop(first)
-	next, _ := g.lead()
-	awaitEdge(t, e, g.opts[next].Address)
+	faketime.Test(t, func(t *testing.T) {
+		g := newGroup(t, t.TempDir(), 3, nil)
+		g.start(0, 1, 2)
+		t.Cleanup(func() { g.stop(0, 1, 2) })
+		first, _ := g.lead()
+		e := openEdge(t, g.network, nil, g.opts[first].Address)
+		awaitEdge(t, e, g.opts[first].Address)
+		for s := g.nodes[first].Status(); s.Spare() < 1; s = g.nodes[first].Status() {
+			<-time.After(10 * time.Millisecond)
+		}
+		if err := g.nodes[first].TransferLeadership(); err != nil {
+			t.Log(err) // the others then hold an election
+		}
+		g.stop(first)
+		next, _ := g.lead()
+		awaitEdge(t, e, g.opts[next].Address)
+	})
 }
 
 func TestWhoMayJoin(t *testing.T) {
 	t.Parallel()
 	ca := testcert.Authority("cluster")
-	open := func(t *testing.T, allow bool) (n *Node, address string) {
-		_, port, _ := net.SplitHostPort(freeAddresses(t, 1)[0])
-		address = net.JoinHostPort(loopbackHost(), port)
-		o := Options{Address: address, Dir: t.TempDir(), Reserve: -1, TLS: identityOf(t, ca, testcert.ForHosts(loopbackHost()))}
+	open := func(t *testing.T, allow bool) (n *Node, network Network, address string) {
+		o := newGroup(t, t.TempDir(), 1, nil).opts[0]
+		o.Timeout, o.TLS = 0, identityOf(t, ca, testcert.ForHosts(host))
 		if !allow {
 			o.Machines = []string{"other.invalid:7401"}
 			o.dial = func(context.Context, string, kind) (net.Conn, error) { return nil, errors.New("unreachable") }
@@ -95,11 +97,11 @@ func TestWhoMayJoin(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { n.Close() })
-		return n, address
+		return n, o.Network, o.Address
 	}
 	// refused reports whether a data node closes a connection of some kind without accepting it.
-	refused := func(t *testing.T, conf *peerconn.Credentials, address string, k kind) bool {
-		conn, err := withHandshake(newPort(nil, conf).dial, anyCluster)(t.Context(), address, k)
+	refused := func(t *testing.T, network Network, conf *peerconn.Credentials, address string, k kind) bool {
+		conn, err := withHandshake(newPort(network, conf).dial, anyCluster)(t.Context(), address, k)
 		if err != nil {
 			return true
 		}
@@ -110,53 +112,59 @@ func TestWhoMayJoin(t *testing.T) {
 	}
 	t.Run("not by default", func(t *testing.T) {
 		t.Parallel()
-		_, address := open(t, false)
-		conf := identityOf(t, ca, edgeCertificate("edge"))
-		awaitEdge(t, openEdge(t, conf, address), "cluster.allow_join")
-		if !refused(t, conf, address, kindMux) || !refused(t, conf, address, kindLink) {
-			t.Error("an edge node can connect clients")
-		}
+		faketime.Test(t, func(t *testing.T) {
+			_, network, address := open(t, false)
+			conf := identityOf(t, ca, edgeCertificate("edge"))
+			awaitEdge(t, openEdge(t, network, conf, address), "cluster.allow_join")
+			if !refused(t, network, conf, address, kindMux) || !refused(t, network, conf, address, kindLink) {
+				t.Error("an edge node can connect clients")
+			}
+		})
 	})
 	t.Run("not a device or a member", func(t *testing.T) {
 		t.Parallel()
-		_, address := open(t, true)
-		conf := identityOf(t, ca, testcert.ForHosts("member.example", "*.linnet.invalid"))
-		if _, err := OpenEdge(EdgeOptions{Join: []string{address}, TLS: conf}); err == nil || !strings.Contains(err.Error(), "certs --edge") {
-			t.Errorf("OpenEdge returned %v, want a hint", err)
-		}
-		for _, k := range []kind{kindJoin, kindLink, kindMux} {
-			if !refused(t, conf, address, k) {
-				t.Errorf("a connection of kind %c was accepted", k)
+		faketime.Test(t, func(t *testing.T) {
+			_, network, address := open(t, true)
+			conf := identityOf(t, ca, testcert.ForHosts("member.example", "*.linnet.invalid"))
+			if _, err := OpenEdge(EdgeOptions{Join: []string{address}, TLS: conf}); err == nil || !strings.Contains(err.Error(), "certs --edge") {
+				t.Errorf("OpenEdge returned %v, want a hint", err)
 			}
-		}
+			for _, k := range []kind{kindJoin, kindLink, kindMux} {
+				if !refused(t, network, conf, address, k) {
+					t.Errorf("a connection of kind %c was accepted", k)
+				}
+			}
+		})
 	})
 	t.Run("no access to the store, and none after a revocation", func(t *testing.T) {
 		t.Parallel()
-		n, address := open(t, true)
-		if _, err := n.Lead(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		conf := identityOf(t, ca, edgeCertificate("edge"))
-		e := openEdge(t, conf, address)
-		awaitEdge(t, e, address)
-		for _, k := range []kind{kindRaft, kindReport, kindProposal} {
-			if !refused(t, conf, address, k) {
-				t.Errorf("a connection of kind %c was accepted", k)
+		faketime.Test(t, func(t *testing.T) {
+			n, network, address := open(t, true)
+			if _, err := n.Lead(t.Context()); err != nil {
+				t.Fatal(err)
 			}
-		}
-		if err := n.SetRevoked("edge", true); err != nil {
-			t.Fatal(err)
-		}
-		awaitEdge(t, e, "revoked")
-		if !refused(t, conf, address, kindLink) {
-			t.Error("a revoked node can open a link")
-		}
-		awaitEdge(t, openEdge(t, identityOf(t, ca, edgeCertificate("other")), address), address)
-		awaitEdge(t, openEdge(t, identityOf(t, ca, edgeCertificate("")), address), "no common name")
-		if err := n.SetRevoked("edge", false); err != nil {
-			t.Fatal(err)
-		}
-		awaitEdge(t, e, address)
+			conf := identityOf(t, ca, edgeCertificate("edge"))
+			e := openEdge(t, network, conf, address)
+			awaitEdge(t, e, address)
+			for _, k := range []kind{kindRaft, kindReport, kindProposal} {
+				if !refused(t, network, conf, address, k) {
+					t.Errorf("a connection of kind %c was accepted", k)
+				}
+			}
+			if err := n.SetRevoked("edge", true); err != nil {
+				t.Fatal(err)
+			}
+			awaitEdge(t, e, "revoked")
+			if !refused(t, network, conf, address, kindLink) {
+				t.Error("a revoked node can open a link")
+			}
+			awaitEdge(t, openEdge(t, network, identityOf(t, ca, edgeCertificate("other")), address), address)
+			awaitEdge(t, openEdge(t, network, identityOf(t, ca, edgeCertificate("")), address), "no common name")
+			if err := n.SetRevoked("edge", false); err != nil {
+				t.Fatal(err)
+			}
+			awaitEdge(t, e, address)
+		})
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
@@ -21,7 +20,9 @@ import (
 	"github.com/linnetmq/linnet/test/need"
 )
 
-// failingDisk fails every write to some directories of a node, after a number of writes to them.
+// failingDisk fails every write to some directories of a node, after a number of writes to them. Its tests run in real
+// time: a failed store blocks Pebble's goroutines forever, perhaps while one holds a mutex for which another waits, and
+// then fake time would never advance again.
 type failingDisk struct {
 	dirs []string
 	left atomic.Int64
@@ -45,6 +46,12 @@ func (d *failingDisk) MaybeError(op errorfs.Op) error {
 	return nil
 }
 
+// quickInRealTime is quick for the tests of a failingDisk. They hold however often a stall changes the leader.
+func quickInRealTime(i int, o *Options) {
+	quick(i, o)
+	o.BootTime = nil
+}
+
 // stopFailed expects a node to report that its disk is full, and to close.
 func (g *group) stopFailed(i int) {
 	g.t.Helper()
@@ -66,8 +73,8 @@ func TestSnapshotFails(t *testing.T) {
 		t.Run(dir, func(t *testing.T) {
 			t.Parallel()
 			disk := newFailingDisk(dir)
-			g := newGroup(t, t.TempDir(), 1, quick)
-			g.opts[0].fs = errorfs.Wrap(vfs.Default, disk)
+			g := newGroup(t, t.TempDir(), 1, quickInRealTime)
+			g.opts[0].fs = errorfs.Wrap(fastDisk, disk)
 			g.start(0)
 			g.write("a", 1)
 			disk.left.Store(0)
@@ -87,7 +94,7 @@ func TestReceivedReplicaDoesNotOpen(t *testing.T) {
 	t.Parallel()
 	disk := newFailingDisk(stateDir)
 	var failure error
-	s, err := openState(t.TempDir(), pebble.Options{FS: errorfs.Wrap(vfs.Default, disk), Reserve: -1}, func(err error) { failure = err })
+	s, err := openState(t.TempDir(), pebble.Options{FS: errorfs.Wrap(fastDisk, disk), Reserve: -1}, func(err error) { failure = err })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,14 +139,14 @@ func TestAnyWriteMayFail(t *testing.T) {
 // failAfter fails the disk of the node that bootstraps the cluster, or of one that joins it.
 func failAfter(t *testing.T, bootstraps bool, writes int64) {
 	t.Helper()
-	g := newGroup(t, t.TempDir(), 3, quick)
+	g := newGroup(t, t.TempDir(), 3, quickInRealTime)
 	addresses := g.opts[0].Machines
 	victim := slices.Index(addresses, slices.Max(addresses))
 	if bootstraps {
 		victim = slices.Index(addresses, slices.Min(addresses))
 	}
 	disk := newFailingDisk(logDir, stateDir)
-	g.opts[victim].fs = errorfs.Wrap(vfs.Default, disk)
+	g.opts[victim].fs = errorfs.Wrap(fastDisk, disk)
 	g.start(victim)
 	disk.left.Store(writes)
 	g.start((victim+1)%3, (victim+2)%3)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/test/faketime"
 )
 
 // putFile puts a file through whoever leads.
@@ -38,42 +39,44 @@ func (g *group) expectFile(node int, name, want string) {
 // again.
 func TestFiles(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, t.TempDir(), 3, quick)
-	g.start(0, 1, 2)
-	defer g.stop(0, 1, 2)
-	g.putFile("bans", "one")
-	leader := g.putFile("bans", "two")
-	if _, err := g.nodes[leader].File("keys"); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a file that was never put: %v", err)
-	}
-	for i := range g.nodes {
-		g.expectFile(i, "bans", "two")
-	}
-	g.stop(leader)
-	next, term := g.lead()
-	if text, err := g.nodes[next].File("bans"); err != nil || string(text) != "two" {
-		t.Errorf("the next leader has %q, %v", text, err)
-	}
-	if err := term.PutFile("bans", make([]byte, maxFileSize+1)); err == nil || errors.Is(err, kv.ErrFenced) {
-		t.Errorf("a file that is too long: %v", err)
-	}
-	g.start(leader)
-	if text, err := g.nodes[leader].File("bans"); err != nil || string(text) != "two" {
-		t.Errorf("a machine that was started again has %q, %v", text, err)
-	}
-
-	_, store := g.storeOf()
-	backup := filepath.Join(t.TempDir(), "backup")
-	if err := store.(kv.Snapshotter).Snapshot(backup); err != nil {
-		t.Fatal(err)
-	}
-	entries, err := os.ReadDir(backup)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), filePrefix) {
-			t.Errorf("a backup of the store has %s in it", e.Name())
+	faketime.Test(t, func(t *testing.T) {
+		g := newGroup(t, t.TempDir(), 3, quick)
+		g.start(0, 1, 2)
+		defer g.stop(0, 1, 2)
+		g.putFile("bans", "one")
+		leader := g.putFile("bans", "two")
+		if _, err := g.nodes[leader].File("keys"); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("a file that was never put: %v", err)
 		}
-	}
+		for i := range g.nodes {
+			g.expectFile(i, "bans", "two")
+		}
+		g.stop(leader)
+		next, term := g.lead()
+		if text, err := g.nodes[next].File("bans"); err != nil || string(text) != "two" {
+			t.Errorf("the next leader has %q, %v", text, err)
+		}
+		if err := term.PutFile("bans", make([]byte, maxFileSize+1)); err == nil || errors.Is(err, kv.ErrFenced) {
+			t.Errorf("a file that is too long: %v", err)
+		}
+		g.start(leader)
+		if text, err := g.nodes[leader].File("bans"); err != nil || string(text) != "two" {
+			t.Errorf("a machine that was started again has %q, %v", text, err)
+		}
+
+		_, store := g.storeOf()
+		backup := filepath.Join(t.TempDir(), "backup")
+		if err := store.(kv.Snapshotter).Snapshot(backup); err != nil {
+			t.Fatal(err)
+		}
+		entries, err := os.ReadDir(backup)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, e := range entries {
+			if strings.HasPrefix(e.Name(), filePrefix) {
+				t.Errorf("a backup of the store has %s in it", e.Name())
+			}
+		}
+	})
 }

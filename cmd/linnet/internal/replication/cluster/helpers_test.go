@@ -4,62 +4,49 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"path/filepath"
-	"runtime"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/linnetmq/linnet/test/testport"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/linnetmq/linnet/test/faketime"
+	"github.com/linnetmq/linnet/test/memnet"
 )
 
 // group is some machines in this process.
 type group struct {
-	t     testing.TB
-	opts  []Options
-	nodes []*Node // nil: stopped
+	t       testing.TB
+	opts    []Options
+	nodes   []*Node // nil: stopped
+	network *memnet.Network
 }
 
-// loopbackHost is an address of this process's own, where no outgoing connection takes a port.
-var loopbackHost = sync.OnceValue(func() string {
-	if runtime.GOOS != "linux" {
-		return "127.0.0.1"
-	}
-	return fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250))
-})
+// host is that of all nodes. Without certificates, only a loopback address is allowed.
+const host = "127.0.0.1"
 
-// given are the addresses that tests have: between two starts of a machine nobody listens there.
-var given sync.Map
-
-// freeAddresses returns addresses that no other test has.
-func freeAddresses(t testing.TB, count int) (all []string) {
-	t.Helper()
-	for len(all) < count {
-		if runtime.GOOS != "linux" { // on 127.0.0.1, an outgoing connection could take an ephemeral port
-			all = append(all, testport.Address(t))
-			continue
-		}
-		l, err := net.Listen("tcp", net.JoinHostPort(loopbackHost(), "0"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		if _, taken := given.LoadOrStore(l.Addr().String(), true); !taken {
-			all = append(all, l.Addr().String())
-		}
-	}
-	return all
-}
-
-// newGroup prepares machines in a directory.
+// newGroup prepares nodes in a directory, on a network in memory. Node 0 has the lowest address, so it bootstraps the
+// cluster and leads first.
 func newGroup(t testing.TB, dir string, count int, change func(i int, o *Options)) *group {
 	t.Helper()
-	g := &group{t: t, nodes: make([]*Node, count)}
-	addresses := freeAddresses(t, count)
+	return newGroupFoundedBy(t, 0, dir, count, change)
+}
+
+// newGroupFoundedBy is newGroup with the lowest address for another node.
+func newGroupFoundedBy(t testing.TB, founder int, dir string, count int, change func(i int, o *Options)) *group {
+	t.Helper()
+	g := &group{t: t, nodes: make([]*Node, count), network: new(memnet.Network)}
+	var addresses []string
+	for i := range count {
+		addresses = append(addresses, fmt.Sprint(host, ":", 7401+(count+i-founder)%count))
+	}
 	for i, a := range addresses {
-		o := Options{Address: a, Machines: addresses, Dir: filepath.Join(dir, fmt.Sprint(i)), Timeout: 10 * time.Second, Reserve: -1}
+		o := Options{
+			Address: a, Machines: addresses, Dir: filepath.Join(dir, fmt.Sprint(i)), Timeout: 10 * time.Second, Reserve: -1,
+			MemoryBudget: 1 << 20, // small buffers, since most of a test's CPU time is for opening stores
+			Network:      g.network, BootTime: faketime.BootTime, fs: fastDisk,
+		}
 		if testing.Verbose() {
 			// Not what Raft says: its transport may do so when the test is over.
 			o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", i)
@@ -70,6 +57,23 @@ func newGroup(t testing.TB, dir string, count int, change func(i int, o *Options
 		g.opts = append(g.opts, o)
 	}
 	return g
+}
+
+// withFounders runs a test in fake time for each of the nodes that are to lead first. It is for a test that singles out a node
+// by its number.
+func withFounders(t *testing.T, founders []int, test func(t *testing.T, founder int)) {
+	t.Helper()
+	for _, founder := range founders {
+		t.Run(fmt.Sprint("node ", founder, " leads first"), func(t *testing.T) {
+			t.Parallel()
+			faketime.Test(t, func(t *testing.T) { test(t, founder) })
+		})
+	}
+}
+
+// plainDial connects as a node with these options would, but without the handshake and Options.dial.
+func (o *Options) plainDial(ctx context.Context, to string, k kind) (net.Conn, error) {
+	return newPort(o.Network, o.TLS).dial(ctx, to, k)
 }
 
 func (g *group) start(which ...int) {
@@ -123,5 +127,33 @@ func (g *group) lead() (leader int, term *Term) {
 		return 0, nil
 	}
 }
+
+// fastDisk is the real file system without syncs, which no test here can observe, since none cuts the power.
+var fastDisk vfs.FS = unsyncedDisk{vfs.Default}
+
+type unsyncedDisk struct{ vfs.FS }
+
+func (d unsyncedDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return unsynced(d.FS.Create(name, c))
+}
+
+func (d unsyncedDisk) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return unsynced(d.FS.ReuseForWrite(old, name, c))
+}
+
+func (d unsyncedDisk) OpenDir(name string) (vfs.File, error) { return unsynced(d.FS.OpenDir(name)) }
+
+type unsyncedFile struct{ vfs.File }
+
+func unsynced(f vfs.File, err error) (vfs.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return unsyncedFile{f}, nil
+}
+
+func (unsyncedFile) Sync() error                         { return nil }
+func (unsyncedFile) SyncData() error                     { return nil }
+func (unsyncedFile) SyncTo(int64) (full bool, err error) { return true, nil }
 
 func admitAll(*portConn, kind) error { return nil }

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// sharedPort returns a port, and connections to it for clients.
+// sharedPort returns a TCP port, and connections to it for clients. No test may send over yamux in fake time: all sessions
+// share a pool of timers, and using a timer of another synctest bubble is a fatal error.
 func sharedPort(t *testing.T) (*port, *multiplexer) {
 	t.Helper()
 	p := newPort(nil, nil)

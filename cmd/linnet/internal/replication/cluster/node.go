@@ -38,7 +38,7 @@ type Node struct {
 
 	shutdown func() raft.Future // Raft's Shutdown, of which only the first future waits for its goroutines
 
-	reconfiguring sync.Mutex // see reconfigure
+	reconfiguring sync.Mutex     // see reconfigure
 	snapshotting  waitlock.Mutex // serializes snapshots, each of which sets its own TrailingLogs
 	revoking      waitlock.Mutex // serializes SetRevoked
 	marking       waitlock.Mutex // serializes changes of memberKey

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A machine that ends does not wait for an answer of one that is gone.
+// A machine that ends does not wait for an answer of one that is gone. The test needs the kernel's backlog.
 func TestCloseWhileDialing(t *testing.T) {
 	t.Parallel()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
@@ -26,9 +26,8 @@ func TestCloseWhileDialing(t *testing.T) {
 		t.Fatal(err)
 	}
 	silent := fmt.Sprintf("127.0.0.1:%d", name.(*unix.SockaddrInet4).Port)
-	own := freeAddresses(t, 1)[0]
 	p := newPort(nil, nil)
-	if err := p.listen(context.Background(), own, own, nil, admitAll, nil); err != nil {
+	if err := p.listen(context.Background(), "127.0.0.1:0", "a", nil, admitAll, nil); err != nil {
 		t.Fatal(err)
 	}
 	results := make(chan error, 8)

@@ -10,51 +10,57 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/linnetmq/linnet/test/faketime"
 )
 
 // Raft's pipeline to a follower can wait for ever: then the leader sends it no more entries, and
 // does not end.
 func TestNoPipeline(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, t.TempDir(), 2, nil)
-	g.start(0, 1)
-	defer g.stop(0, 1)
-	other := g.opts[1].Address
-	_, err := g.nodes[0].trans.AppendEntriesPipeline(raft.ServerID(other), raft.ServerAddress(other))
-	if !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
-		t.Errorf("got %v, entries would be sent by a pipeline", err)
-	}
+	faketime.Test(t, func(t *testing.T) {
+		g := newGroup(t, t.TempDir(), 2, nil)
+		g.start(0, 1)
+		defer g.stop(0, 1)
+		other := g.opts[1].Address
+		_, err := g.nodes[0].trans.AppendEntriesPipeline(raft.ServerID(other), raft.ServerAddress(other))
+		if !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
+			t.Errorf("got %v, entries would be sent by a pipeline", err)
+		}
+	})
 }
 
 // A leader is lost. The first that stands for election has the others' help when the leader is
 // silent for them, too, though Raft has not noticed yet.
 func TestSilentLeaderDoesNotBlockAnElection(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, t.TempDir(), 2, nil)
-	g.start(0, 1)
-	defer g.stop(0, 1)
-	leader, _ := g.lead()
-	follower, address := g.nodes[1-leader], g.opts[leader].Address
-	for {
-		known, changed := follower.Leader()
-		if _, id := follower.raft.LeaderWithID(); known == address && string(id) == address {
-			break
+	faketime.Test(t, func(t *testing.T) {
+		g := newGroup(t, t.TempDir(), 2, nil)
+		g.start(0, 1)
+		defer g.stop(0, 1)
+		leader, _ := g.lead()
+		follower, address := g.nodes[1-leader], g.opts[leader].Address
+		for {
+			known, changed := follower.Leader()
+			if _, id := follower.raft.LeaderWithID(); known == address && string(id) == address {
+				break
+			}
+			<-changed
 		}
-		<-changed
-	}
-	for _, silent := range []bool{false, true} {
-		trans := &transport{grantDuration: time.Hour}
-		if silent {
-			trans.grantDuration = 0
+		for _, silent := range []bool{false, true} {
+			trans := &transport{grantDuration: time.Hour}
+			if silent {
+				trans.grantDuration = 0
+			}
+			trans.raft.Store(follower.raft)
+			first, vote := &raft.RequestPreVoteRequest{}, &raft.RequestVoteRequest{}
+			trans.ignoreSilentLeader(first)
+			trans.ignoreSilentLeader(vote)
+			if bound := string(first.Addr) != address; bound == silent || vote.LeadershipTransfer != silent {
+				t.Errorf("the leader is silent: %v, and the follower asked first refuses: %v, then: %v", silent, bound, !vote.LeadershipTransfer)
+			}
 		}
-		trans.raft.Store(follower.raft)
-		first, vote := &raft.RequestPreVoteRequest{}, &raft.RequestVoteRequest{}
-		trans.ignoreSilentLeader(first)
-		trans.ignoreSilentLeader(vote)
-		if bound := string(first.Addr) != address; bound == silent || vote.LeadershipTransfer != silent {
-			t.Errorf("the leader is silent: %v, and the follower asked first refuses: %v, then: %v", silent, bound, !vote.LeadershipTransfer)
-		}
-	}
+	})
 }
 
 // Connections to a machine that was started again are dead, and may be as many as are kept.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/linnetmq/linnet/test/faketime"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -78,49 +79,51 @@ func TestHistoriesOfLostReplies(t *testing.T) {
 	for _, seed := range need.Seeds(t, 1, 4, 100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			random, loss := rand.New(rand.NewPCG(seed, 0)), &lostReplies{random: rand.New(rand.NewPCG(seed, 1))}
-			g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
-				quick(i, o)
-				o.dial = func(ctx context.Context, to string, k kind) (net.Conn, error) {
-					c, err := newPort(nil, nil).dial(ctx, to, k)
-					if err == nil && k&^kindNamed == kindRaft {
-						c = &lossyConn{Conn: c, to: to, loss: loss}
+			faketime.Test(t, func(t *testing.T) {
+				random, loss := rand.New(rand.NewPCG(seed, 0)), &lostReplies{random: rand.New(rand.NewPCG(seed, 1))}
+				g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
+					quick(i, o)
+					o.dial = func(ctx context.Context, to string, k kind) (net.Conn, error) {
+						c, err := o.plainDial(ctx, to, k)
+						if err == nil && k&^kindNamed == kindRaft {
+							c = &lossyConn{Conn: c, to: to, loss: loss}
+						}
+						return c, err
 					}
-					return c, err
+				})
+				g.start(0, 1, 2)
+				defer g.stop(0, 1, 2)
+				g.writeToAll("first", 5)
+				if seed%2 == 1 {
+					g.restoreFirstSnapshots()
+					g.stop(0, 1, 2)
+					g.start(0, 1, 2)
+				}
+				const rounds = 3
+				for round := range rounds {
+					victim, losesDisk := g.founder(), round == 0 || random.IntN(2) == 0
+					if round > 0 {
+						victim = random.IntN(3)
+					}
+					g.stop(victim)
+					g.write(fmt.Sprint("a", round), 5)
+					if losesDisk {
+						if err := os.RemoveAll(g.opts[victim].Dir); err != nil {
+							t.Fatal(err)
+						}
+					} else {
+						g.compact()
+					}
+					g.write(fmt.Sprint("b", round), 40)
+					loss.arm(g.opts[victim].Address, 2+random.IntN(4))
+					g.start(victim)
+					g.expectAgreement()
+				}
+				for round := range rounds {
+					g.read(fmt.Sprint("a", round), 5)
+					g.read(fmt.Sprint("b", round), 40)
 				}
 			})
-			g.start(0, 1, 2)
-			defer g.stop(0, 1, 2)
-			g.writeToAll("first", 5)
-			if seed%2 == 1 {
-				g.restoreFirstSnapshots()
-				g.stop(0, 1, 2)
-				g.start(0, 1, 2)
-			}
-			const rounds = 3
-			for round := range rounds {
-				victim, losesDisk := g.founder(), round == 0 || random.IntN(2) == 0
-				if round > 0 {
-					victim = random.IntN(3)
-				}
-				g.stop(victim)
-				g.write(fmt.Sprint("a", round), 5)
-				if losesDisk {
-					if err := os.RemoveAll(g.opts[victim].Dir); err != nil {
-						t.Fatal(err)
-					}
-				} else {
-					g.compact()
-				}
-				g.write(fmt.Sprint("b", round), 40)
-				loss.arm(g.opts[victim].Address, 2+random.IntN(4))
-				g.start(victim)
-				g.expectAgreement()
-			}
-			for round := range rounds {
-				g.read(fmt.Sprint("a", round), 5)
-				g.read(fmt.Sprint("b", round), 40)
-			}
 		})
 	}
 }
