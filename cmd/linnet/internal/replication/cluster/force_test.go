@@ -345,6 +345,31 @@ func TestForceAnAbandonedNode(t *testing.T) {
 	})
 }
 
+// That is the remedy in errForcedInError. The node's snapshot, which Force opens, lists only one voter.
+func TestForceAgainAfterAWithdrawal(t *testing.T) {
+	t.Parallel()
+	faketime.Test(t, func(t *testing.T) {
+		g := newGroup(t, t.TempDir(), 2, quick)
+		g.start(0, 1)
+		defer g.stop(0, 1)
+		g.writeToAll("a", 1)
+		g.stop(0, 1)
+		if err := Force(t.Context(), g.opts[1], agree); err != nil {
+			t.Fatal(err)
+		}
+		g.start(1)
+		if err := g.nodes[1].log.db.Apply(metaBatch(outlivedKey), true); err != nil {
+			t.Fatal(err)
+		}
+		g.stop(1)
+		if err := Force(t.Context(), g.opts[1], agree); err != nil {
+			t.Fatal(err)
+		}
+		g.start(1)
+		g.read("a", 1)
+	})
+}
+
 // What is said to whoever starts such a machine again holds for one that was a single broker, too: its
 // store from that time is in the data directory.
 func TestSplitBrainErrorsGiveARemedy(t *testing.T) {

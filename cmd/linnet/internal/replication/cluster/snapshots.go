@@ -25,7 +25,7 @@ import (
 type snapshots struct {
 	log    *logStore
 	state  *state
-	sender string        // this node's address; only Open needs it
+	sender string        // this node's address, if Open is for another node; Force opens the snapshot for itself
 	extra  kv.Batch      // written atomically with each snapshot
 	sent   atomic.Uint64 // numbers the copies
 
@@ -129,7 +129,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return last, io.NopCloser(strings.NewReader("")), nil
 	}
 	// Just after a start, isObsolete does not know the voters yet. But a snapshot whose only voter is not the leader is obsolete too.
-	if voters := votersIn(last.Configuration.Servers); s.isObsolete() || (len(voters) == 1 && voters[0] != s.sender) {
+	if voters := votersIn(last.Configuration.Servers); s.isObsolete() || (s.sender != "" && len(voters) == 1 && voters[0] != s.sender) {
 		return nil, nil, fmt.Errorf("snapshot %s lists earlier voters, and is about to be replaced", id)
 	}
 	dir := filepath.Join(s.state.dir, fmt.Sprint("sent", s.sent.Add(1), partSuffix))
