@@ -10,6 +10,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/test/faketime"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -58,20 +59,22 @@ func TestUpgradeChoosesNewerList(t *testing.T) {
 		for _, first := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, first commit %t", c.name, first), func(t *testing.T) {
 				t.Parallel()
-				node, term := alone(t)
-				if !first {
-					newSite(t, node, "yaml", histories("a")).lead(term)
-				}
-				s := newSite(t, node, "yaml", histories(c.file))
-				s.write(datadir.ListsFile, string(s.byList(revisions.Digest([]byte(histories(c.written))))))
-				s.must(term.PutFile(legacyListsFile, s.byList(histories("ab"))))
-				isOutdated := c.file != c.want && (first || c.file != "a") // after the first commit, "b" is a stored change
-				for range 2 {
-					if got, problem := historyNames(s.lead(term)), s.problem(); got != c.want || isOutdated != (problem != "") {
-						t.Errorf("got %q, want %q; problem: %s", got, c.want, problem)
+				faketime.Test(t, func(t *testing.T) {
+					node, term := alone(t)
+					if !first {
+						newSite(t, node, "yaml", histories("a")).lead(term)
 					}
-					s.start(node)
-				}
+					s := newSite(t, node, "yaml", histories(c.file))
+					s.write(datadir.ListsFile, string(s.byList(revisions.Digest([]byte(histories(c.written))))))
+					s.must(term.PutFile(legacyListsFile, s.byList(histories("ab"))))
+					isOutdated := c.file != c.want && (first || c.file != "a") // after the first commit, "b" is a stored change
+					for range 2 {
+						if got, problem := historyNames(s.lead(term)), s.problem(); got != c.want || isOutdated != (problem != "") {
+							t.Errorf("got %q, want %q; problem: %s", got, c.want, problem)
+						}
+						s.start(node)
+					}
+				})
 			})
 		}
 	}
@@ -79,21 +82,23 @@ func TestUpgradeChoosesNewerList(t *testing.T) {
 
 func TestLegacyFilesAreImportedOnce(t *testing.T) {
 	t.Parallel()
-	ann, bob := userLine(t, "ann"), userLine(t, "bob")
-	const access = "access: {password_file: DIR/users}\n"
-	node, term := alone(t)
-	s := newSite(t, node, "yaml", access+histories("a"), "users", ann+bob)
-	s.must(term.PutFile(legacyUsersFile, []byte(ann+bob)))
-	s.must(term.PutFile(legacyListsFile, s.byList(histories("a"))))
-	s.lead(term)
-	s.write("users", bob)
-	s.write("yaml", access+histories("b"))
-	s.override()
+	faketime.Test(t, func(t *testing.T) {
+		ann, bob := userLine(t, "ann"), userLine(t, "bob")
+		const access = "access: {password_file: DIR/users}\n"
+		node, term := alone(t)
+		s := newSite(t, node, "yaml", access+histories("a"), "users", ann+bob)
+		s.must(term.PutFile(legacyUsersFile, []byte(ann+bob)))
+		s.must(term.PutFile(legacyListsFile, s.byList(histories("a"))))
+		s.lead(term)
+		s.write("users", bob)
+		s.write("yaml", access+histories("b"))
+		s.override()
 
-	s.start(node)
-	cfg := s.lead(term)
-	s.expect("after a restart", cfg.Access.PasswordFile, bob)
-	if got := historyNames(cfg); got != "b" {
-		t.Errorf("the histories are %q, want b", got)
-	}
+		s.start(node)
+		cfg := s.lead(term)
+		s.expect("after a restart", cfg.Access.PasswordFile, bob)
+		if got := historyNames(cfg); got != "b" {
+			t.Errorf("the histories are %q, want b", got)
+		}
+	})
 }

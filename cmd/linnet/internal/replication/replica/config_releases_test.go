@@ -10,6 +10,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
+	"github.com/linnetmq/linnet/test/faketime"
 )
 
 func TestChangeNeedsTheReleaseOfItsSettings(t *testing.T) {
@@ -47,40 +48,44 @@ func TestUnknownReleaseNeedsProof(t *testing.T) {
 
 func TestOnlyCommittedFeaturesAreProof(t *testing.T) {
 	t.Parallel()
-	node, term := alone(t)
-	s := newSite(t, node, "yaml", "consumers: [{name: g, filter: g}]")
-	s.Use(s.lead(term))
-	isProven := func() bool {
-		return slices.ContainsFunc(s.committedFeatures(), func(f config.Feature) bool { return f.Name == "consumers.order" })
-	}
-	s.write("yaml", "consumers: [{name: g, filter: g, order: topic}]")
-	if isProven() {
-		t.Error("a setting that is only in this node's file counts")
-	}
-	_, err := s.reload()
-	s.must(err)
-	if !isProven() {
-		t.Error("a committed setting does not count")
-	}
+	faketime.Test(t, func(t *testing.T) {
+		node, term := alone(t)
+		s := newSite(t, node, "yaml", "consumers: [{name: g, filter: g}]")
+		s.Use(s.lead(term))
+		isProven := func() bool {
+			return slices.ContainsFunc(s.committedFeatures(), func(f config.Feature) bool { return f.Name == "consumers.order" })
+		}
+		s.write("yaml", "consumers: [{name: g, filter: g, order: topic}]")
+		if isProven() {
+			t.Error("a setting that is only in this node's file counts")
+		}
+		_, err := s.reload()
+		s.must(err)
+		if !isProven() {
+			t.Error("a committed setting does not count")
+		}
+	})
 }
 
 func TestFilesPassTheGate(t *testing.T) {
 	t.Parallel()
-	const group = "consumers: [{name: g, filter: g, order: topic}]\n"
-	node, term := aloneWithRelease(t, "0.7.0") // it stands for a release that has none of the settings
-	s := newSite(t, node, "yaml", group)
-	s.lead(term)
-	s.write("yaml", group+"sessions: {resend_expired: false}")
-	if _, err := s.reload(); !strings.Contains(fmt.Sprint(err), `does not support "sessions"`) {
-		t.Errorf("a reload: %v", err)
-	}
-	for fields, isCommitted := range map[string]bool{"filter: g, refused: {blocking: dead_letter}": false, "filter: h": true} {
-		s.write("yaml", strings.Replace(group, "filter: g", fields, 1))
-		s.start(node)
-		version := s.entry.Version
-		_, err := s.Begin(term, s.load())
-		if s.must(err); s.entry.Version > version != isCommitted {
-			t.Errorf("a deployment of %s: version %d follows %d", fields, s.entry.Version, version)
+	faketime.Test(t, func(t *testing.T) {
+		const group = "consumers: [{name: g, filter: g, order: topic}]\n"
+		node, term := aloneWithRelease(t, "0.7.0") // it stands for a release that has none of the settings
+		s := newSite(t, node, "yaml", group)
+		s.lead(term)
+		s.write("yaml", group+"sessions: {resend_expired: false}")
+		if _, err := s.reload(); !strings.Contains(fmt.Sprint(err), `does not support "sessions"`) {
+			t.Errorf("a reload: %v", err)
 		}
-	}
+		for fields, isCommitted := range map[string]bool{"filter: g, refused: {blocking: dead_letter}": false, "filter: h": true} {
+			s.write("yaml", strings.Replace(group, "filter: g", fields, 1))
+			s.start(node)
+			version := s.entry.Version
+			_, err := s.Begin(term, s.load())
+			if s.must(err); s.entry.Version > version != isCommitted {
+				t.Errorf("a deployment of %s: version %d follows %d", fields, s.entry.Version, version)
+			}
+		}
+	})
 }
