@@ -7,7 +7,8 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 export GO=${GO:-go}
-export CGO_ENABLED=0 # like a release: with cgo, the store has another allocator and compressor
+# Like a release: with cgo, the store has another allocator and compressor. A small run reuses what is compiled.
+[ "${SMALL:-}" = 1 ] || export CGO_ENABLED=0
 . scripts/acceptance-results.sh
 
 # The searches come first, because a fix for what they find outdates all earlier results.

@@ -13,6 +13,10 @@ import (
 	"testing"
 )
 
+// isAcceptanceRun reports whether a missing requirement is a failure, because "make acceptance" does not check for skipped
+// tests. That sets LINNET_LONG to 1, or to 0 with SMALL=1.
+func isAcceptanceRun() bool { return os.Getenv("LINNET_LONG") != "" && !testing.Short() }
+
 // Program returns the path of a third-party program, or skips the test. See [Find] for where it looks.
 func Program(t testing.TB, name string, dirs ...string) string {
 	t.Helper()
@@ -20,8 +24,8 @@ func Program(t testing.TB, name string, dirs ...string) string {
 		t.Skipf("needs %s, which -short does not use", name)
 	}
 	path, err := Find(name, dirs...)
-	if err != nil && isLongRun() {
-		t.Fatal(err) // "make acceptance" does not check for skipped tests
+	if err != nil && isAcceptanceRun() {
+		t.Fatal(err)
 	}
 	if err != nil {
 		t.Skip(err)
@@ -58,8 +62,8 @@ func Find(name string, dirs ...string) (string, error) {
 // Root skips the test unless it runs as root on Linux, without -short. The purpose completes "needs root to".
 func Root(t testing.TB, purpose string) {
 	t.Helper()
-	if isLongRun() && os.Geteuid() != 0 {
-		t.Fatalf("needs root to %s", purpose) // "make acceptance" does not check for skipped tests
+	if isAcceptanceRun() && os.Geteuid() != 0 {
+		t.Fatalf("needs root to %s", purpose)
 	}
 	if testing.Short() || runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		t.Skipf("needs root on Linux to %s, and does not run with -short", purpose)

@@ -28,3 +28,12 @@ func TestSeeds(t *testing.T) {
 		})
 	}
 }
+
+func TestEveryAcceptanceRunRequiresItsNeeds(t *testing.T) {
+	for value, want := range map[string]bool{"": false, "0": true, "1": true} {
+		t.Setenv("LINNET_LONG", value)
+		if got := isAcceptanceRun(); got != (want && !testing.Short()) {
+			t.Errorf("LINNET_LONG=%s: got %t", value, got)
+		}
+	}
+}
