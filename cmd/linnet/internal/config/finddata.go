@@ -47,13 +47,13 @@ func FindData() string {
 	in := Installation{DataDir: os.Getenv(DefaultDataVariable), ImageRoot: os.Getenv(ImageVariable)}
 	switch dir := os.Getenv(envPrefix + "DATA_DIR"); {
 	case dir != "" && in.DataDir != "":
-		dir, _ = in.choose(in.Path(dir), in.earlierPlaces(dir))
+		dir, _ = in.choose(in.Path(dir), dir)
 		return dir
 	case dir != "":
 		return dir
 	case in.DataDir != "":
 		if dir = followLocation(in.DataDir); dir == in.DataDir {
-			dir, _ = in.choose(dir, in.earlierPlaces(""))
+			dir, _ = in.choose(dir, "")
 		}
 		return dir
 	}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -93,8 +92,12 @@ func (c *Config) CheckDataDir() error {
 	if len(c.placement.otherData) == 0 {
 		return nil
 	}
-	return fmt.Errorf("using %s would ignore a broker's data in %s; empty or unmount the directory that you do not need, or select one with --data",
-		absolutePath(c.DataDir), strings.Join(c.placement.otherData, " and "))
+	var entries []string // one directory may be inside the other, so the owner must not empty it
+	for _, dir := range c.placement.otherData {
+		entries = append(entries, dataIn(dir)...)
+	}
+	return fmt.Errorf("using %s would ignore a broker's data in %s; move away what you do not need, or select a directory with --data",
+		absolutePath(c.DataDir), strings.Join(entries, ", "))
 }
 
 // Install chooses the data directory, once the file and the environment have been applied.
@@ -107,22 +110,16 @@ func (c *Config) Install(in Installation) {
 	if in.DataDir == "" || c.DataDir == "" {
 		return
 	}
-	wanted, earlier := in.DataDir, in.earlierPlaces(c.placement.configured)
-	if c.placement.configured != "" {
+	wanted, setting := in.DataDir, c.placement.configured
+	if setting != "" {
 		wanted = in.Path(c.DataDir)
 	} else if im := c.Imported; im != nil && im.Place != "" {
 		wanted, c.placement.configured, im.Stays = im.Place, im.Place, false
 	}
-	c.DataDir, c.placement.otherData = in.choose(wanted, earlier)
-	warn := func(format string, args ...any) {
-		c.placement.dataWarnings = append(c.placement.dataWarnings, fmt.Sprintf(format, args...))
-	}
-	switch last := recordedLocation(in.DataDir); {
-	case len(c.placement.otherData) > 0: // see CheckDataDir
-	case !sameDir(last, c.DataDir) && hasData(last):
-		warn("using the data directory %s, but the previous start used the store in %s; to keep using that store, set data_dir to it", c.DataDir, last)
-	case c.DataDir != wanted:
-		warn("using the existing data in %s instead of the data directory %s; to switch, stop the broker and move the data there, or mount its volume there", c.DataDir, wanted)
+	c.DataDir, c.placement.otherData = in.choose(wanted, setting)
+	if c.DataDir != wanted && len(c.placement.otherData) == 0 {
+		c.placement.dataWarnings = []string{fmt.Sprintf(
+			"using the existing data in %s instead of the data directory %s; to switch, stop the broker and move the data there, or mount its volume there", c.DataDir, wanted)}
 	}
 	c.AdoptPaths()
 }
@@ -149,28 +146,33 @@ func (c *Config) AdoptPaths() {
 	})
 }
 
-// earlierPlaces lists where an earlier release may have left the data. configured is the data_dir setting, or "".
+// earlierPlaces lists where an earlier release may have left the data. setting is the value of data_dir, or "".
 //
 // Up to release 0.4, the image and the unit passed their directory as a flag, which overrode the setting. A command of the
 // operator's own lost that flag, and then used the setting or DefaultData, relative to the image's root.
-func (in Installation) earlierPlaces(configured string) []string {
-	places, dir := []string{in.DataDir}, cmp.Or(configured, DefaultData)
-	if filepath.IsAbs(dir) {
-		return places
-	}
-	if in.ImageRoot != "" {
-		places = append(places, filepath.Join(in.ImageRoot, dir))
-	}
-	if os.Getenv(DefaultDataVariable) != "" { // otherwise this is a command, with another working directory than the broker's
-		places = append(places, dir)
+func (in Installation) earlierPlaces(setting string) []string {
+	places := []string{in.DataDir}
+	for _, dir := range []string{setting, DefaultData} {
+		if dir == "" || filepath.IsAbs(dir) {
+			continue
+		}
+		if in.ImageRoot != "" {
+			places = append(places, filepath.Join(in.ImageRoot, dir))
+		}
+		if os.Getenv(DefaultDataVariable) != "" { // otherwise this is a command, with another working directory than the broker's
+			places = append(places, dir)
+		}
 	}
 	return places
 }
 
-// choose returns the one directory that has the broker's data, or wanted if there is none. If several have data, it
-// prefers the one that was in use last, and returns the others too.
-func (in Installation) choose(wanted string, earlier []string) (dir string, others []string) {
-	places, last := append([]string{wanted}, earlier...), recordedLocation(in.DataDir)
+// choose returns the one directory that has the broker's data, or wanted if there is none. It looks in the earlier places
+// and in the one that was in use last. If several have data, it prefers the last one, and returns the others too.
+func (in Installation) choose(wanted, setting string) (dir string, others []string) {
+	places, last := append([]string{wanted}, in.earlierPlaces(setting)...), recordedLocation(in.DataDir)
+	if last != "" { // the setting that named it may be mistyped, or gone: "apt purge" deletes /etc/default/linnet, but not the data
+		places = append(places, last)
+	}
 	var found []string
 	for _, place := range places {
 		if hasData(place) && !slices.ContainsFunc(found, func(other string) bool { return sameDir(place, other) }) {
@@ -185,20 +187,12 @@ func (in Installation) choose(wanted string, earlier []string) (dir string, othe
 		dir = found[i]
 		return dir, slices.Delete(found, i, i+1)
 	}
-	// The setting that named the directory may be gone: "apt purge" deletes /etc/default/linnet, but not the data.
-	isDefault := sameDir(wanted, in.DataDir)
-	if isDefault && last != "" {
-		if hasData(last) {
-			return last, nil
-		}
-		places = append(places, last)
-	}
 	// A broker without a local store may leave only its secret. A directory that cannot be read counts too, so that the start fails there.
 	if i := slices.IndexFunc(places, func(place string) bool { return has(place, "admin-secret") }); i >= 0 {
 		return places[i], nil
 	}
 	// The image has no /linnet-data, so even an empty one is a volume, whereas /data may be deleted with the container.
-	if volume := in.Path(DefaultData); isDefault && volume != DefaultData && slices.Contains(earlier, volume) && !sameDir(last, wanted) {
+	if volume := in.Path(DefaultData); setting == "" && wanted == in.DataDir && volume != DefaultData && !sameDir(last, wanted) {
 		return volume, nil
 	}
 	return wanted, nil
@@ -210,12 +204,18 @@ func recordedLocation(dir string) string {
 	return strings.TrimSuffix(string(text), "\n")
 }
 
-// hasData reports whether a broker has left something in a directory that it cannot generate again. Package datadir,
-// which imports this one, describes the names.
-func hasData(dir string) bool {
-	names := []string{"store", "cluster", "store.in-redis", "restore-incomplete", "api-keys.json", "api-users", "bans.json", "config-changes.json", "acme.json"}
-	return dir != "" && slices.ContainsFunc(names, func(name string) bool { return isPresent(filepath.Join(dir, name)) })
+// dataIn returns the paths of what a broker has left in a directory and cannot generate again. Package datadir, which
+// imports this one, describes the names.
+func dataIn(dir string) (paths []string) {
+	for _, name := range []string{"store", "cluster", "store.in-redis", "restore-incomplete", "api-keys.json", "api-users", "bans.json", "config-changes.json", "acme.json"} {
+		if path := filepath.Join(dir, name); dir != "" && isPresent(path) {
+			paths = append(paths, absolutePath(path))
+		}
+	}
+	return paths
 }
+
+func hasData(dir string) bool { return len(dataIn(dir)) > 0 }
 
 // wasUsed reports whether a directory has a broker's data, or at least its secret.
 func wasUsed(dir string) bool {

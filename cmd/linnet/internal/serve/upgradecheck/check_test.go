@@ -52,7 +52,7 @@ func installationOf(t *testing.T, settings string, responses map[string]string) 
 }
 
 func TestPlainInstallation(t *testing.T) {
-	const earlier, outside = "releases before 0.9", "builds and other programs"
+	const earlier, outside = "releases before 0.9", "builds, directories and other programs"
 	for _, tt := range []struct{ name, file, release, node, change, uninspected string }{
 		{name: "no data", file: "other", uninspected: "the effects of an upgrade"},
 		{name: "0.5 is running", file: datadir.LockFile, node: `{"version": "0.5.0"}`, change: earlier, uninspected: outside},

@@ -17,8 +17,9 @@ var items = []item{
 		text: "the first start converts them, and is refused if the store is full; free some space, or export and delete them first",
 	},
 	{
-		release: "0.10", name: "builds and other programs", find: outsideTheInstallation,
-		text: `read "Action required" in the changelog if you embed Linnet, or build its Debian package with scripts/deb.sh`,
+		release: "0.10", name: "builds, directories and other programs", find: outsideTheInstallation,
+		text: `read "Action required" in the changelog if the image or service may have old data in a second directory, ` +
+			"or if you embed Linnet or build its Debian package with scripts/deb.sh",
 	},
 }
 
