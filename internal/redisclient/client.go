@@ -106,7 +106,8 @@ type conn struct{ driver driver }
 func (c conn) Do(ctx context.Context, command ...any) AnyReply { return c.driver.Do(ctx, command...) }
 
 func (c conn) Run(ctx context.Context, script Script, keys []string, args ...any) AnyReply {
-	return script.prepared.(*redis.Script).Run(ctx, c.driver, keys, args...)
+	prepared, _ := script.prepared.(*redis.Script) // NewScript has set it
+	return prepared.Run(ctx, c.driver, keys, args...)
 }
 
 func (c conn) Config(ctx context.Context, pattern string) (map[string]string, error) {

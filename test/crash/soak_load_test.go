@@ -93,7 +93,7 @@ func (l *soakLoad) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
-	for _, message := range strings.Fields(string(body)) {
+	for message := range strings.FieldsSeq(string(body)) {
 		l.arrive(soakTarget, message)
 	}
 }

@@ -285,10 +285,10 @@ func TestStoreWithoutMembersIsSearchedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := bridgetest.NewDisk()
 		_ = openStore(t, d).Close() // it only writes the version
-		full := &failingDisk{KV: d, failure: failure{err: kv.ErrNoSpace}}
+		full := &failingDisk{KV: d, err: kv.ErrNoSpace}
 		mustConvert(t, full)
 		mustConvert(t, d)
-		later := &failingDisk{KV: d, failure: failure{err: errors.New("no write is expected")}}
+		later := &failingDisk{KV: d, err: errors.New("no write is expected")}
 		mustConvert(t, later)
 		if first, scans, writes := full.scans.Load(), later.scans.Load(), -later.writesLeft.Load(); first != 1 || scans != 0 || writes != 0 {
 			t.Errorf("the first start has %d scans, and a later one %d scans and %d writes", first, scans, writes)
