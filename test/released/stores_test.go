@@ -91,7 +91,13 @@ func serve(t *testing.T, engine, program, dir string, args ...string) *server {
 	s := &server{t: t}
 	env := []string{"LINNET_ADMIN_ADDRESS=off", "LINNET_STORE_ENGINE=" + engine, "LINNET_SESSIONS_WILL_RESTART_DELAY=1s"}
 	if engine == "redis" {
-		env = append(env, "LINNET_STORE_REDIS_URL="+s.startRedis(dir), "LINNET_STORE_DURABILITY=none") // its data is in a snapshot
+		var settings []string
+		if _, err := os.Stat(filepath.Join(dir, "dump.rdb")); err == nil { // Redis loads that only without an append-only file
+			env = append(env, "LINNET_STORE_DURABILITY=none")
+		} else { // a recording must have all that was acknowledged before the kill
+			settings = []string{"--appendonly", "yes", "--appendfsync", "always"}
+		}
+		env = append(env, "LINNET_STORE_REDIS_URL="+s.startRedis(dir, settings...))
 	}
 	s.process = &crash.Process{Program: program, Env: env, Args: args, Dir: dir, Patience: time.Minute}
 	var err error
@@ -114,7 +120,7 @@ func (s *server) kill() {
 
 // startRedis starts a redis-server with the dump in a directory, writes it anew
 // when the server stops, and returns its URL.
-func (s *server) startRedis(dir string) string {
+func (s *server) startRedis(dir string, settings ...string) string {
 	s.t.Helper()
 	need.Program(s.t, "redis-server")
 	at, err := os.MkdirTemp("", "redis") // the path of t.TempDir is too long for a socket
@@ -122,7 +128,8 @@ func (s *server) startRedis(dir string) string {
 		s.t.Fatal(err)
 	}
 	socket := filepath.Join(at, "s")
-	cmd := exec.CommandContext(context.WithoutCancel(s.t.Context()), "redis-server", "--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "")
+	args := append([]string{"--port", "0", "--unixsocket", socket, "--dir", dir, "--save", ""}, settings...)
+	cmd := exec.CommandContext(context.WithoutCancel(s.t.Context()), "redis-server", args...)
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}
@@ -135,6 +142,10 @@ func (s *server) startRedis(dir string) string {
 		_ = cmd.Process.Kill() // it may have ended already
 		_ = cmd.Wait()         // it was killed
 		_ = os.RemoveAll(at)   // best effort
+		// The dump has everything.
+		if err := os.RemoveAll(filepath.Join(dir, "appendonlydir")); err != nil {
+			s.t.Error(err)
+		}
 	})
 	for deadline := time.After(time.Minute); c.Do(s.t.Context(), "ping").Err() != nil; {
 		select {
