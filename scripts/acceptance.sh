@@ -67,7 +67,7 @@ run_untagged() {
 	cluster) long TestFailoverWithHistory ./test/crash &&
 		long TestHistoriesOfLostReplies ./cmd/linnet/internal/replication/cluster ;;
 	configuration) long "$configuration" ./cmd/linnet/internal/{serve,config,base/revisions,replication/replica} ./test/crash ;;
-	upgrade) long 'TestUpgrade|TestFormatRises|TestInstallations' ./test/crash ./test/released/... ;;
+	upgrade) long 'TestUpgrade|TestMemberQueueOnEveryRoute|TestInstallations' ./test/crash ./test/released/... ;;
 	paho) make paho-cluster DIR="${PAHO:?must be a checkout of paho.mqtt.testing}" ;;
 	esac
 }

@@ -2,6 +2,7 @@ package released
 
 import (
 	"encoding/json"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -39,12 +40,16 @@ func TestStoresOfMembers(t *testing.T) {
 // queue is the session in which member a has the messages for b.
 const queue = "linnet:member:b"
 
-// TestMemberQueueOnEveryRoute takes the store of member a along each way that leads to its conversion. The previous
-// release says what the export must be.
+// TestMemberQueueOnEveryRoute takes the store of member a along each way that leads to its conversion. The export must
+// stay the same. With LINNET_LONG=1, it must also be that of the previous release, which takes part in the rollbacks.
 func TestMemberQueueOnEveryRoute(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
-	self, previous := program.Linnet(t), program.Release(t, program.PreviousRelease)
+	self := program.Linnet(t)
+	previous := self
+	if os.Getenv("LINNET_LONG") == "1" { // building another release takes minutes
+		previous = program.Release(t, program.PreviousRelease)
+	}
 	unpacked := func(t *testing.T) string {
 		dir := t.TempDir()
 		unpack(t, filepath.Join("testdata", "0.8.0", format2Dir, "members.tar.gz"), dir)
