@@ -9,11 +9,12 @@ import (
 // newRepository returns a sandbox in which each part of the acceptance tests adds a line to bin/runs, and runs $FAULT.
 func newRepository(t *testing.T) sandbox {
 	t.Helper()
-	s := newSandbox(t, "comm", "cut", "git", "sha256sum", "tee")
+	s := newSandbox(t, "comm", "cut", "git", "paste", "sha256sum", "tee")
 	s.fake("nice", `shift 2; exec "$@"`) // a low priority would stall the test on a busy machine
 	s.fake("go", `case $1 in env | version) exit ;; esac; echo "cgo=$CGO_ENABLED$LINNET_TEST_SEED" >>bin/runs; eval "$FAULT"`)
 	s.run(`mkdir docs; touch main.go docs/page; echo /bin >.gitignore
 		echo 'go test' | tee scripts/fuzz.sh >scripts/acceptance-helm.sh
+		for part in users soak; do mkdir $part; printf '//acceptance:part %s\nfunc TestPart() {}\n' $part >$part/part_test.go; done
 		git init -q; git config user.name test; git config user.email test@example.com; git add .; git commit -qm first`)
 	return s
 }
