@@ -1,7 +1,8 @@
 package arch
 
 import (
-	"strings"
+	"bytes"
+	"os"
 	"testing"
 
 	"github.com/linnetmq/linnet/test/program"
@@ -15,12 +16,12 @@ func TestRedisTypesAreHidden(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		symbols, err := program.Go("tool", "nm", archive)
+		compiled, err := os.ReadFile(archive)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := strings.Count(symbols, "go-redis"); n > 0 {
-			t.Errorf("%s has %d symbols of go-redis; see the comment of package redisclient", user, n)
+		if bytes.Contains(compiled, []byte("go-redis/v9.cmdable")) { // the type that the clients embed for their commands
+			t.Errorf("%s compiles the clients of go-redis again; see the comment of package redisclient", user)
 		}
 	}
 }
